@@ -81,6 +81,12 @@ fn calls_show_the_repeated_statement_the_tokens_and_the_polls() {
     assert_eq!(shown, json!(["SELECT shop_category", DATABASE, 40]));
     let journey = server.journey(repeated["repeated"]["trace_id"].as_str().unwrap());
     assert_eq!(find(list(&journey, "groups"), "label", "SELECT shop_category")["count"], 40);
+    let printed = |flag| {
+        stdout_of(&server.cli(&["trace", journey["id"].as_str().unwrap(), "--width=200", flag]))
+    };
+    let rows = |flag| printed(flag).matches("SELECT shop_category on").count();
+    assert_eq!(["--ascii", "--unfold"].map(rows), [1, 40]);
+    assert!(printed("--ascii").contains("40 x this step"));
 
     let reviews = requests(|request| !request["completion"].is_null());
     let sum = |key| reviews.iter().map(|it| it["completion"][key].as_u64().unwrap()).sum::<u64>();

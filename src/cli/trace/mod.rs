@@ -5,6 +5,7 @@ mod diff;
 mod file;
 mod fold;
 pub(crate) mod open;
+mod shown_nodes;
 mod time_notes;
 mod waterfall;
 
@@ -60,7 +61,7 @@ pub(crate) struct TraceCommand {
         value_name = "WHICH"
     )]
     logs: Option<Logs>,
-    /// Also show middleware and duplicate statements.
+    /// Also show middleware, duplicate statements, and each span of a repeated step.
     #[arg(long)]
     unfold: bool,
     /// Print the records in time order instead of a tree.

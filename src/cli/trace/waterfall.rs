@@ -2,7 +2,7 @@
 
 use anstyle::{AnsiColor, Style};
 use jiff::tz::TimeZone;
-use needle_api::{FailureSource, Inference, JourneyError, folded_depths};
+use needle_api::{FailureSource, Inference, JourneyError};
 
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
@@ -11,6 +11,7 @@ use super::super::response_reader::{Journey, Node, Record, label_or_name};
 use super::Logs;
 use super::bar::{Kind, Scale};
 use super::fold::FoldedTime;
+use super::shown_nodes::{self, ShownNode};
 use super::time_notes::time_notes;
 use crate::cli::arguments::time::human_duration;
 use crate::terminal::{TextStyler, fit, visible, width, wrapped};
@@ -30,7 +31,7 @@ pub(crate) struct RenderOptions {
     pub(crate) ascii: bool,
     /// Whether to mark the critical path.
     pub(crate) critical: bool,
-    /// Whether to show the nodes that the server has marked as folded.
+    /// Whether each node gets a row.
     pub(crate) unfold: bool,
     pub(crate) logs: Logs,
     /// Whether times are moved by the estimated clock offsets.
@@ -95,6 +96,8 @@ struct Row<'a> {
     /// The tree before the lines below the node.
     below: String,
     has_children: bool,
+    /// The siblings that it stands for.
+    repeats: usize,
 }
 
 impl<'a> Waterfall<'a> {
@@ -150,6 +153,11 @@ impl<'a> Waterfall<'a> {
                     lines.push(format!("{}{text}", row.below));
                     sign = " ";
                 }
+            }
+            if row.repeats > 0 {
+                let count = commas(row.repeats as u64 + 1);
+                let text = format!("  {count} x this step, the slowest shown (--unfold)");
+                lines.push(format!("{}{}", row.below, self.paint.on(DIM, &text)));
             }
             lines.extend(self.failure_line(row));
             has_inferred_logs |= self.add_log_lines(row, &mut lines)?;
@@ -244,20 +252,17 @@ impl<'a> Waterfall<'a> {
     /// The nodes with the lines of the tree. They are in pre-order, so a pass from the end finds
     /// out whether a sibling follows.
     fn rows(&self) -> Vec<Row<'a>> {
-        let all = &self.journey.nodes;
-        let depths = folded_depths(all.iter().map(|it| (it.depth, it.folded && !self.look.unfold)));
-        let nodes =
-            Vec::from_iter(all.iter().zip(depths).filter_map(|(node, depth)| Some((node, depth?))));
+        let nodes = shown_nodes::of(self.journey, self.look.unfold);
         let mut follows = vec![false; nodes.len()];
         let mut open: Vec<bool> = Vec::new();
-        for (index, &(_, depth)) in nodes.iter().enumerate().rev() {
+        for (index, &ShownNode { depth, .. }) in nodes.iter().enumerate().rev() {
             open.resize(depth + 1, false);
             follows[index] = open[depth];
             open[depth] = true;
         }
         let mut passes: Vec<bool> = Vec::new();
         let mut rows = Vec::with_capacity(nodes.len());
-        for (index, &(node, depth)) in nodes.iter().enumerate() {
+        for (index, &ShownNode { node, depth, repeats }) in nodes.iter().enumerate() {
             passes.truncate(depth);
             let hidden = depth.saturating_sub(LEVELS_MAX);
             let mut before =
@@ -275,12 +280,18 @@ impl<'a> Waterfall<'a> {
             };
             passes.resize(depth, false);
             passes.push(follows[index]);
-            let has_children = nodes.get(index + 1).is_some_and(|(_, next)| *next > depth);
+            let has_children = nodes.get(index + 1).is_some_and(|next| next.depth > depth);
             let below = format!(
                 "{before}{continued}{}",
                 if has_children { self.glyphs.pass } else { "  " }
             );
-            rows.push(Row { node, tree: format!("{before}{branch}"), below, has_children });
+            rows.push(Row {
+                node,
+                tree: format!("{before}{branch}"),
+                below,
+                has_children,
+                repeats,
+            });
         }
         rows
     }

@@ -69,13 +69,15 @@ function duplicatesOf({ flags, parent }: JourneyModel): Iterable<number[]> {
   return lists.values();
 }
 
-/** Groups the children of each parent that are in no group yet by service, name, label and target. */
+/** Groups the children of each parent that are in no group yet by service, label and target. */
 function membersOf(model: JourneyModel, groupOf: Int32Array): Iterable<number[]> {
-  const { parent, service, name, label, target } = model;
+  const { parent, flags, service, label, target } = model;
   const lists = new Map<string, number[]>();
   for (let node = 0; node < model.count; node += 1) {
     if (groupOf[node] !== -1) continue;
-    const key = `${parent[node]} ${service[node]} ${name[node]} ${label[node]} ${target[node]}`;
+    const own = parent[node] ?? -1;
+    const above = (flags[own] ?? 0) & FLAG_DUPLICATE ? parent[own] : own;
+    const key = `${above} ${service[node]} ${label[node]} ${target[node]}`;
     const list = lists.get(key);
     if (list) list.push(node);
     else lists.set(key, [node]);
