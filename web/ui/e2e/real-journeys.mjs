@@ -88,7 +88,7 @@ async function timeOfTargets(page) {
   assert.equal(link.href, `${base}/targets?from=6h&name=openai+localhost%3A11434`);
   assert.doesNotMatch(await timesOf(page).innerText(), /clocks? off/);
   await timesOf(page)
-    .getByRole("button", { name: /\d+ more/ })
+    .getByRole("button", { name: /All \d+/ })
     .click();
   await page.getByRole("link", { name: DATABASE }).last().waitFor();
   await assertReadable(page, "times");

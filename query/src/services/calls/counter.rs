@@ -206,7 +206,7 @@ impl CallCounter {
                     call.tokens = tokens.each_mut().map(|reader| reader.text(row)?.parse().ok());
                 }
                 (Some(TargetKind::Endpoint | TargetKind::Queue), _) => {
-                    call.examples = Examples::of_row(view, row)
+                    call.examples = Examples::of_row(view, row);
                 }
                 _ => {}
             }
