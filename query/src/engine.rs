@@ -235,9 +235,11 @@ impl QueryEngine {
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
-                answer.notes.extend(selection.warnings(is_empty));
+                let warnings = selection.warnings(is_empty);
+                let has_warning = !warnings.is_empty();
+                answer.notes.extend(warnings);
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.suggestion(budget()));
+                    answer.notes.extend(selection.suggestion(budget(), has_warning));
                 }
             }
             if request.cursor.is_none() && !answer.records.is_empty() {

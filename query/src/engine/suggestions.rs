@@ -12,10 +12,10 @@ use crate::language::listed;
 use crate::limits::ACROSS_RECORDS_MAX;
 
 impl Selection {
-    /// The note with the suggestion.
-    pub(super) fn suggestion(&self, budget: ProbeBudget) -> Option<String> {
+    /// The note with the suggestion. `has_warning`: whether the answer warns of a field.
+    pub(super) fn suggestion(&self, budget: ProbeBudget, has_warning: bool) -> Option<String> {
         let typed = Typed::of(&self.query);
-        let candidates = typed.candidates();
+        let candidates = typed.candidates(has_warning);
         let with = |chance| candidates.iter().filter(move |it| it.chance == chance);
         self.probing(budget, |prober| {
             let may_find = |it: &&Candidate| prober.finds(&it.query) != Some(false);
@@ -179,10 +179,12 @@ mod tests {
             ("SELECT orders", ProbeBudget::Unlimited, "none"),
             ("FROM t WHERE a < 5", spent, "try `needle.statement:/FROM t WHERE a < 5/`"),
             ("status>=500 late", spent, "try `status>=500 *:late`"),
+            ("redis kv:6379", spent, "try `needle.target:\"redis kv:6379\"`"),
             ("has:error", spent, "none"),
         ] {
             let note = among(10, move |context| {
-                context.select(&Query::parse(text).unwrap(), None, None).unwrap().suggestion(budget)
+                let selection = context.select(&Query::parse(text).unwrap(), None, None).unwrap();
+                selection.suggestion(budget, !selection.warnings(true).is_empty())
             });
             assert!(note.as_deref().unwrap_or("none").ends_with(end), "{text}: {note:?}");
         }

@@ -85,10 +85,11 @@ impl<'q> Typed<'q> {
         Typed { query, text, terms: filter.terms, has_or: filter.has_or, first_word }
     }
 
-    /// The queries that read some conditions in another way.
-    pub(super) fn candidates(&self) -> Vec<Candidate> {
+    /// The queries that read some conditions in another way. `has_warning`: whether the answer warns
+    /// of a field of the query.
+    pub(super) fn candidates(&self, has_warning: bool) -> Vec<Candidate> {
         let mut all = Vec::from_iter(self.failed_requests());
-        all.extend(self.labels().into_iter().flatten());
+        all.extend(self.labels(has_warning).into_iter().flatten());
         all.extend(self.statements().into_iter().flatten());
         all.extend(self.names());
         all
@@ -126,7 +127,7 @@ impl<'q> Typed<'q> {
     }
 
     /// `needle.label:"SELECT orders"` for these words, and the same for a target.
-    fn labels(&self) -> Option<[Candidate; 2]> {
+    fn labels(&self, has_warning: bool) -> Option<[Candidate; 2]> {
         // `pg-main:5432` looks like a field with its value.
         let is_word = |term: &&Term| term.field.as_deref().is_none_or(|name| !is_field_name(name));
         let range = self.terms.iter().find(is_word)?.start..self.terms.iter().rfind(is_word)?.end;
@@ -137,7 +138,9 @@ impl<'q> Typed<'q> {
             chance,
         };
         let of_label = if LABEL_FORM.is_match(words) { Chance::Likely } else { Chance::Remote };
-        let of_target = if TARGET_FORM.is_match(words) { Chance::Possible } else { Chance::Remote };
+        let is_field = !has_warning && self.terms.iter().rfind(is_word)?.field.is_some();
+        let is_target = TARGET_FORM.is_match(words) && !is_field;
+        let of_target = if is_target { Chance::Likely } else { Chance::Remote };
         Some([candidate(LABEL, "labels", of_label), candidate(TARGET, "targets", of_target)])
     }
 

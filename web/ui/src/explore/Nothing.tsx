@@ -41,7 +41,7 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
       !isPartial(here.data.completeness),
     retry: false,
   });
-  if (here.isPending || suggested.isLoading) return <LoadingRows />;
+  if (here.isPending) return <LoadingRows />;
   const isLimited = times.start !== undefined || times.end !== undefined;
   const place = isLimited ? ` in ${describeRange(range, zone).replace(/^Last/, "the last")}` : "";
   if (here.data?.records[0])
@@ -51,6 +51,12 @@ export function Nothing({ what, despite, hasNotes = false }: NothingProps) {
         <Link to="/explore" search={{ ...scope, view: "records" }} className="button">
           Show the records
         </Link>
+      </Empty>
+    );
+  if (suggested.isLoading)
+    return (
+      <Empty title={`No ${what}${place}`}>
+        <p aria-busy>Trying similar queries…</p>
       </Empty>
     );
   const isCut = isPartial(here.data?.completeness);
