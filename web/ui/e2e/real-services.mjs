@@ -28,7 +28,6 @@ const LOOKS = [
 const number = (count) => count.toLocaleString("en");
 const region = (page, name) => page.getByRole("region", { name, exact: true });
 const cellsOf = (row) => row.locator("td").allInnerTexts();
-const queryOf = (page) => new URL(page.url()).searchParams.get("q");
 
 function tokens(side) {
   const sum = completions.reduce((all, completion) => all + completion[`${side}_tokens`], 0);
