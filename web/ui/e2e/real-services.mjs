@@ -96,7 +96,7 @@ async function modelCalls(page, open) {
   const [, , , published] = await cellsOf(polls);
   await assertUsable(page, "worker");
   await polls.getByRole("link", { name: "PUBLISH" }).click();
-  await waitForRequests(page, Number(published));
+  await page.getByText(`Listing ${Number(published)} background journeys`).waitFor();
 
   await page.goBack();
   await entry.getByRole("link", { name: MODEL }).click();
@@ -161,7 +161,7 @@ async function backgroundCalls(page, open) {
   await page.getByText("Left out:").waitFor();
 
   await open("/explore", { q: "needle.label:PUBLISH" }, ".table-item");
-  await page.getByText("These are background journeys").waitFor();
+  await page.getByText(/^Listing .*background journeys/).waitFor();
   assert.equal(await page.getByText("These records have no trace ID").count(), 0);
 }
 
@@ -178,7 +178,9 @@ async function affectedRequests(page, open) {
   assert.equal(await rateLimit.count(), 1, "one failure has one row");
   assert.equal(await rateLimit.locator("[data-numeric]").first().innerText(), `${refused.length}`);
   await rateLimit.getByText("+ 3 groups of the same requests").click();
-  const folded = rateLimit.getByRole("listitem").filter({ hasText: "POST: 429" });
+  const folded = rateLimit
+    .getByRole("listitem")
+    .filter({ hasText: "POST /v1/chat/completions: 429" });
   await folded.getByRole("button", { name: "Unfold" }).click();
   await folded.getByRole("link", { name: /^Show \d+ records/ }).waitFor();
   await assertUsable(page, "errors");

@@ -12,10 +12,11 @@ const WHAT = "polls, jobs and logs that belong to no request";
 export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: FoundJourneys }) {
   const { go } = useScope();
   const { journeys: requests, background } = useCounts();
+  const others = background === undefined ? "background journeys" : counted(background, "background journey");
   if (kind === "background")
     return (
       <Notice tone="info" className="m-2">
-        These are background journeys: {WHAT}.{" "}
+        Listing {others} ({WHAT}).{" "}
         {requests !== 0 && (
           <button type="button" className="link underline" onClick={() => go({ only: "" })}>
             List the requests
@@ -26,8 +27,7 @@ export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: Found
   if (!background && !hasOthers(found)) return null;
   return (
     <Notice tone="info" className="m-2">
-      Left out: {background ? counted(background, "background journey") : "background journeys"} (
-      {WHAT}).{" "}
+      Left out: {others} ({WHAT}).{" "}
       <button type="button" className="link underline" onClick={() => go({ only: "background" })}>
         List {background === 1 ? "it" : "them"}
       </button>
