@@ -59,7 +59,7 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub target_kind: Option<TargetKind>,
-    /// Whether a waterfall leaves it out at first, and shows its children in its place. It then is a
+    /// Whether a waterfall leaves it out at first, and shows its children in its place. It is a
     /// duplicate statement, or a middleware of a web framework. Absent if it keeps its row.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]

@@ -28,6 +28,7 @@ use crate::response::{
 };
 use crate::rollups::reader::Reader;
 use crate::search;
+use crate::services::requests::served_by_spans;
 use crate::stitch::StitchOptions;
 
 impl QueryEngine {
@@ -125,7 +126,7 @@ impl QueryEngine {
     ) -> Result<JourneyCounts, QueryError> {
         self.answer("journeys", tenant, move |context| {
             let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
-            Ok(background::count(context, &Seeds { predicate, start, end })?)
+            Ok(background::count(context, &Seeds { predicate, start, end }, served_by_spans)?)
         })
         .await
     }
@@ -148,7 +149,7 @@ impl QueryEngine {
             let predicate = selection.noting_skipped().stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (request.start, request.end));
-            let kinds = KindFilter::new(request.only, reader);
+            let kinds = KindFilter::new(request.only, reader, served_by_spans);
             let mut answer =
                 find(&context, SearchRequest { cursor, ..request.clone() }, predicate, kinds)?;
             let has_journeys = !answer.journeys.is_empty();

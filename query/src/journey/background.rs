@@ -1,7 +1,7 @@
 //! Tells the journeys of requests from *background* journeys: polls, jobs, and logs beside them.
 //!
 //! A background journey stays within one service, and has no record that stands for a
-//! [request](crate::services::requests) of that service.
+//! request of that service.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,13 +12,16 @@ use super::bulk::{self, BulkJourney, BulkReader, Detail};
 use crate::output::completeness::completeness;
 use crate::response::{JourneyCounts, JourneyKind};
 use crate::rollups::reader::Reader;
-use crate::services::requests::served_by_spans;
+
+/// Returns those of some services whose requests are their server and consumer spans.
+type ServedBySpans = fn(&Reader<'_>, &BTreeSet<String>) -> Result<BTreeSet<String>, ReadError>;
 
 /// Keeps the journeys of one kind, or all.
 pub(crate) struct KindFilter<'r> {
     wanted: Option<JourneyKind>,
     /// Reads the time range that decides the source of requests.
     reader: Reader<'r>,
+    served_by_spans: ServedBySpans,
     /// For each service so far, whether only its server and consumer spans are requests.
     is_served_by_spans: HashMap<String, bool, ahash::RandomState>,
     /// The number of journeys that it has removed.
@@ -26,8 +29,18 @@ pub(crate) struct KindFilter<'r> {
 }
 
 impl<'r> KindFilter<'r> {
-    pub(crate) fn new(wanted: Option<JourneyKind>, reader: Reader<'r>) -> KindFilter<'r> {
-        KindFilter { wanted, reader, is_served_by_spans: HashMap::default(), removed: 0 }
+    pub(crate) fn new(
+        wanted: Option<JourneyKind>,
+        reader: Reader<'r>,
+        served_by_spans: ServedBySpans,
+    ) -> KindFilter<'r> {
+        KindFilter {
+            wanted,
+            reader,
+            served_by_spans,
+            is_served_by_spans: HashMap::default(),
+            removed: 0,
+        }
     }
 
     /// The wanted ones of some journeys.
@@ -49,7 +62,7 @@ impl<'r> KindFilter<'r> {
         let unknown = services.filter(|name| !self.is_served_by_spans.contains_key(*name));
         let unknown = BTreeSet::from_iter(unknown.map(str::to_owned));
         if !unknown.is_empty() {
-            let traced = served_by_spans(&self.reader, &unknown)?;
+            let traced = (self.served_by_spans)(&self.reader, &unknown)?;
             let verdicts = unknown.iter().map(|name| (name.clone(), traced.contains(name)));
             self.is_served_by_spans.extend(verdicts);
         }
@@ -73,10 +86,14 @@ impl<'r> KindFilter<'r> {
 }
 
 /// Counts the journeys of some seeds by their kind.
-pub(crate) fn count(read: &impl BulkReader, seeds: &Seeds) -> Result<JourneyCounts, ReadError> {
+pub(crate) fn count(
+    read: &impl BulkReader,
+    seeds: &Seeds,
+    served_by_spans: ServedBySpans,
+) -> Result<JourneyCounts, ReadError> {
     let cancelled = || read.is_cancelled();
     let reader = Reader::new(read.snapshot(), &cancelled, (seeds.start, seeds.end));
-    let mut filter = KindFilter::new(Some(JourneyKind::Request), reader);
+    let mut filter = KindFilter::new(Some(JourneyKind::Request), reader, served_by_spans);
     let mut requests = 0;
     let coverage = bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
         requests += filter.keep(journeys)?.len() as u64;

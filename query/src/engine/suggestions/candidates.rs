@@ -85,8 +85,8 @@ impl<'q> Typed<'q> {
         Typed { query, text, terms: filter.terms, has_or: filter.has_or, first_word }
     }
 
-    /// The queries that read some conditions in another way. `has_warning`: whether the answer warns
-    /// of a field of the query.
+    /// The queries that read some conditions in another way. `has_warning`: whether the answer
+    /// warns of a field of the query.
     pub(super) fn candidates(&self, has_warning: bool) -> Vec<Candidate> {
         let mut all = Vec::from_iter(self.failed_requests());
         all.extend(self.labels(has_warning).into_iter().flatten());

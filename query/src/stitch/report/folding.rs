@@ -5,12 +5,12 @@ use needle_storage::model::labels::is_middleware;
 
 use crate::response::Node;
 
-/// A middleware is slow with this much self time, if that is also this fraction of the longest node.
+/// A middleware is slow with this much self time, if that is also this share of the longest node.
 const SLOW_NS: i64 = 20_000_000;
 const SLOW_SHARE: i64 = 4;
 
-/// Sets `folded` for nodes in pre-order. A root keeps its row, and so does a node with logs. So does
-/// a middleware that is slow, or in which a failure began.
+/// Sets `folded` for nodes in pre-order. A root keeps its row, and so does a node with logs. So
+/// does a middleware that is slow, or in which a failure began.
 pub(super) fn mark_folded(nodes: &mut [Node]) {
     let longest_ns = nodes.iter().map(|node| node.duration_ns).max().unwrap_or(0);
     let slow_ns = SLOW_NS.max(longest_ns / SLOW_SHARE);

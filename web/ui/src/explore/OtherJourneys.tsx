@@ -12,7 +12,8 @@ const WHAT = "polls, jobs and logs that belong to no request";
 export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: FoundJourneys }) {
   const { go } = useScope();
   const { journeys: requests, background } = useCounts();
-  const others = background === undefined ? "background journeys" : counted(background, "background journey");
+  const others =
+    background === undefined ? "background journeys" : counted(background, "background journey");
   if (kind === "background")
     return (
       <Notice tone="info" className="m-2">
