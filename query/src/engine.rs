@@ -239,7 +239,7 @@ impl QueryEngine {
                 let has_warning = !warnings.is_empty();
                 answer.notes.extend(warnings);
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.suggestion(budget(), has_warning));
+                    answer.notes.extend(selection.suggestions(budget(), has_warning));
                 }
             }
             if request.cursor.is_none() && !answer.records.is_empty() {

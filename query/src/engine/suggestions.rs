@@ -12,8 +12,8 @@ use crate::language::listed;
 use crate::limits::ACROSS_RECORDS_MAX;
 
 impl Selection {
-    /// The note with the suggestion. `has_warning`: whether the answer warns of a field.
-    pub(super) fn suggestion(&self, budget: ProbeBudget, has_warning: bool) -> Option<String> {
+    /// The notes with suggestions. `has_warning`: whether the answer warns of a field.
+    pub(super) fn suggestions(&self, budget: ProbeBudget, has_warning: bool) -> Vec<String> {
         let typed = Typed::of(&self.query);
         let candidates = typed.candidates(has_warning);
         let with = |chance| candidates.iter().filter(move |it| it.chance == chance);
@@ -24,8 +24,18 @@ impl Selection {
             let meant = with(Chance::Likely).find(may_find);
             let meant = meant.or_else(|| with(Chance::Possible).find(finds));
             let meant = meant.or_else(|| with(Chance::Remote).filter(|_| !is_short).find(finds));
-            let note = meant.map(Candidate::note).or_else(|| note_across_records(&typed, prober));
-            note.or_else(|| note_on_values(&typed, prober))
+            if let Some(meant) = meant {
+                return vec![meant.note()];
+            }
+            let terms = typed.required_terms();
+            let across = || note_across_records(&terms, prober);
+            let on_values = || note_on_values(&typed, prober);
+            let may_guess = budget != ProbeBudget::None && typed.has_field() && !has_warning;
+            match are_several_found(&terms, prober) {
+                Some(true) => Vec::from_iter(across().or_else(on_values)),
+                None if may_guess => across().into_iter().chain(on_values()).collect(),
+                _ => Vec::from_iter(on_values()),
+            }
         })
     }
 
@@ -67,8 +77,8 @@ fn note_on_values(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<String> {
 }
 
 /// Suggests `a | where journey(b)` for `a b`, if these hold on different records of a request.
-fn note_across_records(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<String> {
-    let groups = groups(&typed.required_terms(), prober)?;
+fn note_across_records(terms: &[&str], prober: &Prober<'_>) -> Option<String> {
+    let groups = groups(terms, prober);
     let related = |subject: usize| {
         let others = groups.iter().enumerate().filter(|(place, _)| *place != subject);
         let relations = others.map(|(_, it)| format!(" journey({})", without_parentheses(it)));
@@ -94,9 +104,21 @@ fn note_across_records(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<String>
     ))
 }
 
-/// Joins the terms that hold on one record; none unless there are several, and each has a match.
-fn groups(terms: &[&str], prober: &Prober<'_>) -> Option<Vec<String>> {
-    (terms.len() > 1 && terms.iter().all(|term| prober.finds(term) == Some(true))).then_some(())?;
+/// Whether there are several terms, each with a match; none if the probes did not finish.
+fn are_several_found(terms: &[&str], prober: &Prober<'_>) -> Option<bool> {
+    if terms.len() < 2 {
+        return Some(false);
+    }
+    let found = Vec::from_iter(terms.iter().map(|term| prober.finds(term)));
+    if found.contains(&Some(false)) {
+        Some(false)
+    } else {
+        found.iter().all(Option::is_some).then_some(true)
+    }
+}
+
+/// Joins the terms that probes find on one record.
+fn groups(terms: &[&str], prober: &Prober<'_>) -> Vec<String> {
     let mut groups: Vec<String> = Vec::new();
     for (at, term) in terms.iter().enumerate() {
         // The search has shown that no record has all of them.
@@ -109,7 +131,7 @@ fn groups(terms: &[&str], prober: &Prober<'_>) -> Option<Vec<String>> {
             None => groups.push((*term).to_owned()),
         }
     }
-    Some(groups)
+    groups
 }
 
 /// `a OR b` of `(a OR b)`.
@@ -180,11 +202,13 @@ mod tests {
             ("FROM t WHERE a < 5", spent, "try `needle.statement:/FROM t WHERE a < 5/`"),
             ("status>=500 late", spent, "try `status>=500 *:late`"),
             ("redis kv:6379", spent, "try `needle.target:\"redis kv:6379\"`"),
+            ("service:shop kind:span", spent, "may: try `service:shop | where journey(kind:span)`"),
+            ("GET on kv:6379", spent, "try `needle.label:GET needle.target:\"kv:6379\"`"),
             ("has:error", spent, "none"),
         ] {
             let note = among(10, move |context| {
                 let selection = context.select(&Query::parse(text).unwrap(), None, None).unwrap();
-                selection.suggestion(budget, !selection.warnings(true).is_empty())
+                selection.suggestions(budget, !selection.warnings(true).is_empty()).pop()
             });
             assert!(note.as_deref().unwrap_or("none").ends_with(end), "{text}: {note:?}");
         }

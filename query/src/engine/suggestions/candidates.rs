@@ -89,6 +89,7 @@ impl<'q> Typed<'q> {
     /// warns of a field of the query.
     pub(super) fn candidates(&self, has_warning: bool) -> Vec<Candidate> {
         let mut all = Vec::from_iter(self.failed_requests());
+        all.extend(self.row());
         all.extend(self.labels(has_warning).into_iter().flatten());
         all.extend(self.statements().into_iter().flatten());
         all.extend(self.names());
@@ -98,6 +99,11 @@ impl<'q> Typed<'q> {
     /// The conditions, if all of them have to hold.
     pub(super) fn required_terms(&self) -> Vec<&'q str> {
         self.terms.iter().filter(|_| !self.has_or).map(|term| &self.text[term.range()]).collect()
+    }
+
+    /// Whether a condition tests a field.
+    pub(super) fn has_field(&self) -> bool {
+        self.terms.iter().any(|term| term.field.is_some())
     }
 
     /// The path with which the query begins.
@@ -142,6 +148,19 @@ impl<'q> Typed<'q> {
         let is_target = TARGET_FORM.is_match(words) && !is_field;
         let of_target = if is_target { Chance::Likely } else { Chance::Remote };
         Some([candidate(LABEL, "labels", of_label), candidate(TARGET, "targets", of_target)])
+    }
+
+    /// The label and the target of a pasted row of a waterfall.
+    fn row(&self) -> Option<Candidate> {
+        let text = self.query.text().trim().trim_matches('"');
+        let (label, target) = text.rsplit_once(" on ").or_else(|| text.rsplit_once(" → "))?;
+        let is_command = label.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b' ');
+        let is_row = LABEL_FORM.is_match(label) || is_command && TARGET_FORM.is_match(target);
+        Some(Candidate {
+            query: format!("{LABEL}:{} {TARGET}:{}", listed(label), listed(target)),
+            reason: "words do not search labels and targets".to_owned(),
+            chance: if is_row { Chance::Likely } else { Chance::Remote },
+        })
     }
 
     /// A search of statements for pasted SQL, whose quotes and placeholders are no words.
