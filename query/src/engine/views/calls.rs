@@ -26,7 +26,9 @@ impl QueryEngine {
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));
             let mut answer = calls::answer(reader, &predicate, &request)?;
-            for call in &mut answer.calls {
+            // The query of a call begins with its service, which is often the whole scope.
+            let scope = format!("{} ", query.records_text().trim());
+            for call in answer.calls.iter_mut().filter(|call| !call.query.starts_with(&scope)) {
                 call.query = request.scope.narrowed(&call.query)?.query.records_text().to_owned();
             }
             Ok(answer)
