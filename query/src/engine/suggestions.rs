@@ -204,6 +204,7 @@ mod tests {
             ("redis kv:6379", spent, "try `needle.target:\"redis kv:6379\"`"),
             ("service:shop kind:span", spent, "may: try `service:shop | where journey(kind:span)`"),
             ("GET on kv:6379", spent, "try `needle.label:GET needle.target:\"kv:6379\"`"),
+            ("web SELECT orders on postg…", spent, "try `needle.label:\"SELECT orders\"`"),
             ("has:error", spent, "none"),
         ] {
             let note = among(10, move |context| {

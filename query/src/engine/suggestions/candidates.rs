@@ -150,14 +150,19 @@ impl<'q> Typed<'q> {
         Some([candidate(LABEL, "labels", of_label), candidate(TARGET, "targets", of_target)])
     }
 
-    /// The label and the target of a pasted row of a waterfall.
+    /// The label and the target of a pasted row of a waterfall. The row may begin with its service,
+    /// and its target may be cut.
     fn row(&self) -> Option<Candidate> {
         let text = self.query.text().trim().trim_matches('"');
         let (label, target) = text.rsplit_once(" on ").or_else(|| text.rsplit_once(" → "))?;
-        let is_command = label.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b' ');
-        let is_row = LABEL_FORM.is_match(label) || is_command && TARGET_FORM.is_match(target);
+        let after_service = label.split_once(' ').map(|(_, rest)| rest);
+        let label = after_service.filter(|rest| LABEL_FORM.is_match(rest)).unwrap_or(label);
+        let has_target = TARGET_FORM.is_match(target);
+        let is_row = has_target || LABEL_FORM.is_match(label);
+        let mut query = format!("{LABEL}:{}", listed(label));
+        query.extend(has_target.then(|| format!(" {TARGET}:{}", listed(target))));
         Some(Candidate {
-            query: format!("{LABEL}:{} {TARGET}:{}", listed(label), listed(target)),
+            query,
             reason: "words do not search labels and targets".to_owned(),
             chance: if is_row { Chance::Likely } else { Chance::Remote },
         })
