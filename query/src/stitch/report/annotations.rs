@@ -158,20 +158,20 @@ fn pauses(nodes: &[Node], records: &[NodeRecords]) -> Vec<Pause> {
     pauses
 }
 
-/// Groups of siblings with the same service, label, target and kind.
+/// Groups of siblings with the same service, name, label, target and kind.
 fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
-    type Key<'a> = (Option<usize>, [&'a str; 2], Option<&'a str>, SpanKind);
+    type Key<'a> = (Option<usize>, [&'a str; 3], Option<&'a str>, SpanKind);
     let mut members_by_key: HashMap<Key<'_>, Vec<usize>, ahash::RandomState> = HashMap::default();
     for (index, node) in nodes.iter().enumerate().filter(|(_, it)| it.is_span && !it.is_duplicate())
     {
-        let names = [&*node.service, &*node.label];
+        let names = [&*node.service, &*node.name, &*node.label];
         let parent = parents[index]
             .and_then(|at| if nodes[at].is_duplicate() { parents[at] } else { Some(at) });
         let key = (parent, names, node.target.as_deref(), node.kind);
         members_by_key.entry(key).or_default().push(index);
     }
     let mut groups: Vec<(usize, SiblingGroup)> = Vec::new();
-    for ((parent, [service, label], target, kind), members) in members_by_key {
+    for ((parent, [service, name, label], target, kind), members) in members_by_key {
         if members.len() < SIBLINGS_MIN {
             continue;
         }
@@ -182,7 +182,7 @@ fn groups(nodes: &[Node], parents: &[Option<usize>]) -> Vec<SiblingGroup> {
         let group = SiblingGroup {
             parent_node_id: parent.map(|parent| nodes[parent].node_id.to_string()),
             service: service.to_owned(),
-            name: nodes[members[0]].name.to_string(),
+            name: name.to_owned(),
             label: label.to_owned(),
             target: target.map(str::to_owned),
             kind: kind.name().to_owned(),
