@@ -19,7 +19,7 @@ use crate::language::background_calls;
 use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX, CALL_STATEMENTS_AT_ONCE};
 use crate::rollups::encode;
 use crate::rollups::sketch::SketchBuilder;
-use crate::stitch::duplicate_statements::{Statement, duplicates};
+use crate::stitch::duplicate_statements::{Statement, duplicates, product_of};
 
 pub(super) const COLUMNS: [&str; 8] = [
     column::SERVICE_NAME,
@@ -151,7 +151,7 @@ pub(super) struct StoredCalls {
 #[derive(Default)]
 pub(super) struct CallCounter {
     keys: IndexSet<CallKey, ahash::RandomState>,
-    /// For each key, the hash of its target and its label.
+    /// For each key, the hash of the product of its target and of its label.
     operations: Vec<u64>,
     /// The statements that are not counted yet, because their duplicates may follow. The group is
     /// the trace, the service and the operation, and the number is the place in this list.
@@ -226,20 +226,22 @@ impl CallCounter {
         }
     }
 
-    /// Counts the waiting statements. Those of the last `kept` that have no duplicate wait on.
+    /// Counts the waiting statements. Those with a span among the last `kept` wait on.
     fn count_statements(&mut self, kept: usize) {
         let statements = std::mem::take(&mut self.waiting);
         let entries = std::mem::take(&mut self.waiting_entries);
-        let mut duplicate_of = vec![None; statements.len()];
-        for pair in duplicates(&statements) {
-            duplicate_of[pair.outer] = Some(pair.duplicate);
-            duplicate_of[pair.inner] = Some(pair.duplicate);
+        let mut waits = Vec::from_iter((0..entries.len()).map(|at| at + kept >= entries.len()));
+        let mut is_duplicate = vec![false; entries.len()];
+        for recordings in duplicates(&statements) {
+            let may_grow = recordings.spans.iter().any(|span| waits[*span]);
+            recordings.spans.iter().for_each(|span| waits[*span] = may_grow);
+            recordings.duplicates().for_each(|span| is_duplicate[span] = true);
         }
         for (at, statement) in statements.into_iter().enumerate() {
-            if duplicate_of[at].is_none() && at + kept >= entries.len() {
+            if waits[at] {
                 self.waiting.push(Statement { number: self.waiting.len(), ..statement });
                 self.waiting_entries.push(entries[at]);
-            } else if duplicate_of[at] == Some(at) {
+            } else if is_duplicate[at] {
                 self.entries[entries[at]].0.duplicates += 1;
             } else {
                 let Statement { time, has_failed, group: (trace_id, ..), .. } = statement;
@@ -257,7 +259,8 @@ impl CallCounter {
         let (number, is_new) = self.keys.insert_full(key);
         if is_new {
             let CallKey { target, label, .. } = &self.keys[number];
-            self.operations.push(XxHash3_64::oneshot(&encode(&(target, label))));
+            let product = target.as_ref().and_then(|it| it.system.as_deref()).map(product_of);
+            self.operations.push(XxHash3_64::oneshot(&encode(&(product, label))));
         }
         number
     }

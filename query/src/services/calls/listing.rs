@@ -66,7 +66,7 @@ pub(super) fn notes(entries: &Entries) -> Vec<String> {
     let doubled = entries.all.iter().filter(|(_, (totals, _))| totals.duplicates > 0);
     let services = BTreeSet::from_iter(doubled.map(|((service, _), _)| service));
     let mut notes = Vec::from_iter(services.into_iter().map(|service| {
-        format!("two instrumentations record statements of {service}: each counts once")
+        format!("several instrumentations record statements of {service}: each counts once")
     }));
     if entries.all.len() >= CALL_ENTRIES_MAX {
         notes.push(format!(

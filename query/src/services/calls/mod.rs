@@ -27,7 +27,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of labels, targets or statement patterns needs a new number.
-const FILE: &str = "calls.2";
+const FILE: &str = "calls.3";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: false, kind: false, name: false };
 

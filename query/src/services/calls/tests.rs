@@ -101,7 +101,7 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
 }
 
 #[test]
-fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_and_the_graph() {
+fn a_statement_that_instrumentations_repeat_counts_once_in_calls_journeys_and_the_graph() {
     for (is_nested, records_at_once) in [(false, 100), (false, 3), (true, 100), (true, 3)] {
         let mut shop = Shop::default();
         shop.span("web", SpanKind::SERVER, 1, 0, 0, 1_000);
@@ -109,6 +109,9 @@ fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_an
             let end = (id / 2 * 10) as i64;
             shop.span("web", SpanKind::CLIENT, id, parent, end - length, end);
             shop.attribute("db.system", "mysql").attribute("db.statement", "SELECT a FROM items");
+            if scope == "driver" && id < 80 && !has_failed {
+                shop.attribute("server.address", "10.0.0.7");
+            }
             let scope = vec![("name".to_owned(), Value::String(scope.to_owned()))];
             shop.edit_span(|span| span.common.scope = scope.into());
             shop.edit_span(|span| span.name = "SELECT".into());
@@ -129,15 +132,16 @@ fn a_statement_that_two_instrumentations_record_counts_once_in_calls_journeys_an
         let answer = calls(&store, None);
         let [listed] = &answer.calls[..] else { panic!("{answer:?}") };
         assert_eq!([listed.calls, listed.errors], [31, 3]);
-        assert_eq!([count(&store, &listed.query), answer.notes.len()], [51, 1]);
+        // The other spans of the driver name another target.
+        assert_eq!([count(&store, &listed.query), answer.notes.len()], [33, 1]);
         let journey = shop.stitched();
         assert_eq!([journey.targets[0].calls, journey.targets[0].errors], [31, 3]);
-        assert_eq!(journey.groups[0].count, 31);
+        assert_eq!((journey.targets.len(), journey.groups[0].count), (1, 31));
         let engine = store.engine();
         let tenant = Tenant::default();
         let graph = engine.graph(&tenant, ServicesRequest::default(), PeerNaming::Targets);
         let graph = store.runtime.block_on(graph).unwrap();
-        assert_eq!([graph.edges[0].calls, graph.edges[0].errors], [31, 3]);
+        assert_eq!(Vec::from_iter(graph.edges.iter().map(|it| [it.calls, it.errors])), [[31, 3]]);
     }
 }
 

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
 use crate::response::PeerNaming;
+use crate::stitch::duplicate_statements::product_of;
 use crate::stitch::peer_names::{authority_of, host_of, name_similarity};
 
 /// The attributes that name a peer, by priority, and then those with its type. The type also names
@@ -47,8 +48,15 @@ pub(super) struct PeerNumber {
     pub(super) number: u32,
     /// Whether it is a database, a queue or a model, and no endpoint.
     pub(super) is_system: bool,
-    /// For a database: a hash of the instrumentation that has recorded the call.
-    pub(super) scope: Option<u32>,
+    pub(super) database: Option<Database>,
+}
+
+/// What tells whether two spans may record the same statement. Both are hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Database {
+    pub(super) product: u16,
+    /// The instrumentation that has recorded the call.
+    pub(super) scope: u32,
 }
 
 /// The name and the type of a peer, as a span has them.
@@ -105,12 +113,14 @@ impl<'v, 'a> PeerReader<'v, 'a> {
             let peer = Peer::of(texts, source.target())?;
             let kind = peer.target.as_ref().map_or(TargetKind::Endpoint, |target| target.kind);
             let scope = scopes.and_then(|scopes| scopes.get(row)).unwrap_or_default();
-            Some(PeerNumber {
-                number: number_of(&peer),
-                is_system: kind != TargetKind::Endpoint,
-                scope: (kind == TargetKind::Database)
-                    .then(|| XxHash3_64::oneshot(scope.as_bytes()) as u32),
-            })
+            let system = peer.target.as_ref().and_then(|target| target.system.as_deref());
+            let hash = |text: &str| XxHash3_64::oneshot(text.as_bytes());
+            let database = system.filter(|_| kind == TargetKind::Database).map(|system| Database {
+                product: hash(product_of(system)) as u16,
+                scope: hash(scope) as u32,
+            });
+            let is_system = kind != TargetKind::Endpoint;
+            Some(PeerNumber { number: number_of(&peer), is_system, database })
         })
     }
 }

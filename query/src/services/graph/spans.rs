@@ -10,7 +10,7 @@ use super::peers::{PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
-use crate::stitch::duplicate_statements::{Recordings, Statement, duplicates};
+use crate::stitch::duplicate_statements::{Statement, duplicates};
 
 /// The scope of a span that matches the query.
 pub(super) const MATCHING: u32 = 1;
@@ -205,10 +205,11 @@ impl Trace<'_> {
             let is_answered = std::mem::replace(&mut answered[transport], true);
             answered[call] |= is_answered;
         }
-        for Recordings { outer, inner, duplicate } in duplicates(&self.statements()) {
-            // The inner span does not show that the outer one was received.
-            answered[outer] = answered[inner];
-            answered[duplicate] = true;
+        for recordings in duplicates(&self.statements()) {
+            // An inner span does not show that an outer one was received.
+            let is_received = recordings.spans.last().is_some_and(|innermost| answered[*innermost]);
+            answered[recordings.counted] = is_received;
+            recordings.duplicates().for_each(|duplicate| answered[duplicate] = true);
         }
         let spans = self.0.iter().zip(answered);
         for (span, _) in spans.filter(|(span, answered)| span.calls() && !answered) {
@@ -223,14 +224,14 @@ impl Trace<'_> {
         }
     }
 
-    fn statements(&self) -> Vec<Statement<(u32, u32), u32>> {
+    fn statements(&self) -> Vec<Statement<(u32, u16), u32>> {
         let statement = |(number, span): (usize, &&Span)| {
-            let peer = span.peer?;
+            let database = span.peer?.database?;
             let time = span.time..span.time.saturating_add_signed(span.duration_ns.max(0));
-            let group = (span.service, peer.number);
+            let group = (span.service, database.product);
             Some(Statement {
                 group,
-                scope: peer.scope?,
+                scope: database.scope,
                 id: span.span_id,
                 parent: span.parent,
                 has_failed: span.failed,

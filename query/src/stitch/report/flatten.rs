@@ -13,7 +13,7 @@ use super::folding::mark_folded;
 use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::response::{Inference, Node};
 use crate::stitch::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
-use crate::stitch::duplicate_statements::{Recordings, Statement, duplicates};
+use crate::stitch::duplicate_statements::{Statement, duplicates, product_of};
 use crate::stitch::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
 
 /// The records of a node that may not have been read as a whole yet.
@@ -122,7 +122,8 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
 fn flag_duplicate_statements(tree: &mut Tree) {
     let statements = tree.nodes.iter().enumerate().filter_map(|(number, node)| {
         let span = node.span.as_ref()?;
-        let group = (span.trace_id?, &*node.service, &*span.target.as_ref()?.0, &*span.label);
+        let product = product_of(&span.target.as_ref()?.0);
+        let group = (span.trace_id?, &*node.service, product, &*span.label);
         Some(Statement {
             group,
             scope: span.scope_name.as_deref()?,
@@ -133,8 +134,14 @@ fn flag_duplicate_statements(tree: &mut Tree) {
             number,
         })
     });
-    for Recordings { duplicate, .. } in duplicates(&Vec::from_iter(statements)) {
-        tree.nodes[duplicate].flags.push(Node::DUPLICATE_STATEMENT);
+    for recordings in duplicates(&Vec::from_iter(statements)) {
+        let target = tree.nodes[recordings.counted].span.as_ref().and_then(|it| it.target.clone());
+        for duplicate in recordings.duplicates() {
+            let node = &mut tree.nodes[duplicate];
+            node.flags.push(Node::DUPLICATE_STATEMENT);
+            // Its time belongs to the same target, whatever it calls the server.
+            node.span.iter_mut().for_each(|span| span.target.clone_from(&target));
+        }
     }
 }
 
