@@ -56,7 +56,7 @@ pub struct ErrorGroup {
     /// Number of errors.
     pub count: u64,
     /// Number of the affected requests: the different trace ids of the errors, and the request ids
-    /// of those without one. A call that `is:background` finds counts only beside another error.
+    /// of those without one. A background journey, such as a job or a poll, is no request.
     pub requests: u64,
     /// The `id` of a listed group with the same requests. One failure causes both.
     #[schema(required)]

@@ -1,5 +1,6 @@
 //! Answers the questions that consist of several queries.
 
+mod affected_requests;
 mod around;
 mod calls;
 mod compare_plan;

@@ -78,6 +78,22 @@ impl<'r> KindFilter<'r> {
         }
     }
 
+    /// Visits the wanted journeys of some seeds. Returns the coverage and the number of the others.
+    pub(crate) fn for_each_kept(
+        mut self,
+        read: &impl BulkReader,
+        seeds: &Seeds,
+        visit: &mut dyn FnMut(&BulkJourney),
+    ) -> Result<(Coverage, u64), ReadError> {
+        let coverage =
+            bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
+                self.keep(journeys)?.iter().for_each(&mut *visit);
+                Ok(())
+            })?;
+        let removed = self.removed;
+        Ok((self.finish(coverage), removed))
+    }
+
     /// Adds what it could not read to the coverage of an answer.
     pub(super) fn finish(self, mut coverage: Coverage) -> Coverage {
         coverage.add_failures(self.reader.coverage().failures);
@@ -93,14 +109,10 @@ pub(crate) fn count(
 ) -> Result<JourneyCounts, ReadError> {
     let cancelled = || read.is_cancelled();
     let reader = Reader::new(read.snapshot(), &cancelled, (seeds.start, seeds.end));
-    let mut filter = KindFilter::new(Some(JourneyKind::Request), reader, served_by_spans);
+    let filter = KindFilter::new(Some(JourneyKind::Request), reader, served_by_spans);
     let mut requests = 0;
-    let coverage = bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
-        requests += filter.keep(journeys)?.len() as u64;
-        Ok(())
-    })?;
-    let background = filter.removed;
-    let completeness = completeness(&filter.finish(coverage));
+    let (coverage, background) = filter.for_each_kept(read, seeds, &mut |_| requests += 1)?;
+    let completeness = completeness(&coverage);
     Ok(JourneyCounts { requests, background, notes: Vec::new(), completeness })
 }
 

@@ -17,19 +17,20 @@ use needle_storage::{ColumnScan, ReadError, RollupContent};
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 
-use crate::language::{Query, background_calls, places};
+use crate::language::{Query, places};
 use crate::limits::CALL_LABEL_BYTES_MAX;
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.3";
+const FILE: &str = "errors.4";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.
 const TEXT_BYTES_MAX: usize = 32 << 20;
 const SHAPE_BYTES: usize = 160;
-const COLUMNS: [&str; 5] = [
+/// The columns of an [`Occurrence`], and the service.
+pub(crate) const COLUMNS: [&str; 5] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
@@ -58,8 +59,8 @@ pub(crate) struct Shape {
     pub(crate) version: Option<String>,
     /// False if they only continue other records.
     pub(crate) is_error: bool,
-    /// Whether they are calls that belong to no request of their service.
-    pub(crate) is_background: bool,
+    /// Whether they have a trace id.
+    pub(crate) has_trace: bool,
     /// The label of spans, unless it is their name and has several words.
     pub(crate) label: Option<String>,
 }
@@ -90,7 +91,6 @@ struct StoredShape<'a> {
 struct ShapeFields {
     is_error: Predicate,
     may_be_error: Predicate,
-    is_background: Predicate,
     /// For each part of an [`ErrorText`], the places of each of its names.
     text: [Vec<Vec<Field>>; 6],
     version: Vec<Vec<Field>>,
@@ -109,19 +109,11 @@ static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
     let all = all.chain([Field::Derived(Derived::Label)]);
     let columns = Predicate::Or(
         all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
-            .chain([filter(IS_ERROR), background_calls()])
+            .chain([filter(IS_ERROR)])
             .collect(),
     );
     let is_error = filter(IS_ERROR);
-    let is_background = background_calls();
-    ShapeFields {
-        is_error,
-        may_be_error: filter(&may_be_error()),
-        is_background,
-        text,
-        version,
-        columns,
-    }
+    ShapeFields { is_error, may_be_error: filter(&may_be_error()), text, version, columns }
 });
 
 /// The shape and the occurrence of each of some rows.
@@ -135,7 +127,6 @@ fn errors_in<'v>(
     let mut text = FIELDS.text.each_ref().map(readers);
     let mut version = readers(&FIELDS.version);
     let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
-    let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
     let sources = LabelSourceReader::new(view);
     rows.iter().map(move |row| {
         let first = |names: &mut Vec<FieldReader<'_, '_>>| {
@@ -149,23 +140,29 @@ fn errors_in<'v>(
             text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
             version: first(&mut version),
             is_error: errors.next_if_eq(row).is_some(),
-            is_background: background.next_if_eq(row).is_some(),
+            has_trace: view.trace_id(*row as usize).is_some(),
             label: label.filter(|label| label.len() <= CALL_LABEL_BYTES_MAX).map(String::from),
         };
-        (shape, occurrence(view, *row))
+        (shape, Occurrence::of(view, *row as usize))
     })
 }
 
-fn occurrence(view: &RecordsView<'_>, row: u32) -> Occurrence {
-    let row = row as usize;
-    let of_request = || CanonicalId::of(view.request_id(row)?);
-    let hash = |id| match id {
+impl Occurrence {
+    /// Reads a row of a view that has the [`COLUMNS`].
+    pub(crate) fn of(view: &RecordsView<'_>, row: usize) -> Occurrence {
+        let of_request = || CanonicalId::of(view.request_id(row)?);
+        let request = view.trace_id(row).map(CanonicalId::of_trace).or_else(of_request);
+        Occurrence { time: view.time(row), id: view.record_id(row), request: request.map(hash_of) }
+    }
+}
+
+/// The hash by which an [`Occurrence`] names its request.
+pub(crate) fn hash_of(id: CanonicalId) -> u64 {
+    match id {
         CanonicalId::Short(bytes) => XxHash3_64::oneshot(&bytes),
         CanonicalId::Wide(bytes) => XxHash3_64::oneshot(&bytes),
         CanonicalId::Opaque(text) => XxHash3_64::oneshot(text.as_bytes()),
-    };
-    let request = view.trace_id(row).map(CanonicalId::of_trace).or_else(of_request).map(hash);
-    Occurrence { time: view.time(row), id: view.record_id(row), request }
+    }
 }
 
 /// Adds the table to the files of a rollup.

@@ -2,13 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::UnixNanos;
+use needle_storage::model::{RecordId, UnixNanos};
 
 use crate::limits::ERROR_EXAMPLES;
 use crate::search::error_records::{Occurrence, Shape};
 
 /// The labels that a title names.
 const LABELS_SHOWN: usize = 3;
+
+/// An error that leads to a journey.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct JourneyError {
+    /// The hash of its trace id, or else of its request id.
+    pub(super) hash: u64,
+    pub(super) record: (RecordId, UnixNanos),
+    pub(super) has_trace: bool,
+}
 
 /// Counts errors.
 #[derive(Clone, Debug, Default)]
@@ -19,10 +28,8 @@ pub(super) struct Tally {
     pub(super) first_version: Option<(UnixNanos, String)>,
     /// The newest first.
     pub(super) newest: Vec<Occurrence>,
-    /// The hashes of their requests. In a merged group they are ascending and different.
-    pub(super) requests: Vec<u64>,
-    /// The hashes of the traces of those that are background calls.
-    pub(super) background: Vec<u64>,
+    /// Those with an id. A merged group has one for each id, ascending by its hash.
+    pub(super) journeys: Vec<JourneyError>,
     /// The first labels by name: one more than a title names.
     labels: BTreeSet<String>,
 }
@@ -32,15 +39,17 @@ impl Tally {
         self.count += 1;
         *self.trend.entry(bucket).or_default() += 1;
         self.see(record);
-        let traces = if shape.is_background { &mut self.background } else { &mut self.requests };
-        traces.extend(record.request);
+        self.journeys.extend(record.request.map(|hash| JourneyError {
+            hash,
+            record: (record.id, record.time),
+            has_trace: shape.has_trace,
+        }));
         shape.label.iter().for_each(|label| self.see_label(label));
     }
 
     pub(super) fn include(&mut self, other: &Tally) {
         self.count += other.count;
-        self.requests.extend(&other.requests);
-        self.background.extend(&other.background);
+        self.journeys.extend(&other.journeys);
         other.labels.iter().for_each(|label| self.see_label(label));
         other.trend.iter().for_each(|(at, count)| *self.trend.entry(*at).or_default() += count);
         other.newest.iter().for_each(|record| self.see(*record));
@@ -55,11 +64,6 @@ impl Tally {
         if let Some(version) = version.filter(|it| known.is_none_or(|known| (time, *it) < known)) {
             self.first_version = Some((time, version.to_owned()));
         }
-    }
-
-    /// The number of hashes that it holds.
-    pub(super) fn hashes(&self) -> usize {
-        self.requests.len() + self.background.len()
     }
 
     /// A message that begins with the name of the spans, with their labels in place of the name.

@@ -17,6 +17,7 @@ use needle_storage::{
 use regex::Regex;
 use twox_hash::XxHash3_64;
 
+use super::affected_requests::AffectedRequests;
 use super::continued::ContinuedErrors;
 use super::error_tally::Tally;
 use super::field_values::first_text;
@@ -39,7 +40,7 @@ use crate::search::histogram::{self, at_most};
 use crate::search::patterns::templates::templates;
 
 /// The memory for the request of an error, while the groups are compared.
-const REQUEST_BYTES: usize = 32;
+const REQUEST_BYTES: usize = 80;
 
 impl QueryEngine {
     /// The `limit` most frequent groups among the errors of a scope, with so many buckets of time.
@@ -69,7 +70,8 @@ impl QueryEngine {
             let mut groups = merged(shapes.finish());
             let (total_groups, total) =
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
-            let total_requests = count_requests(&mut groups);
+            let journeys = groups.iter().map(|it| (it.service.as_str(), &it.tally.journeys[..]));
+            let requests = AffectedRequests::of(context, journeys, (start, end))?;
             groups.truncate(limit);
             let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
             if total == 0 && !scope.query.has_steps() {
@@ -77,10 +79,10 @@ impl QueryEngine {
                 notes.extend(context.select(&scope.query, start, end)?.note_beside_errors(budget));
             }
             Ok(ErrorsAnswer {
-                groups: described(context, &errors, groups, buckets.map_or(1, |it| it.count))?,
+                groups: described(context, &errors, groups, &requests, buckets)?,
                 total_groups,
                 total,
-                total_requests,
+                total_requests: requests.total,
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
                 notes,
@@ -184,10 +186,10 @@ impl ShapeCounter {
             let is_wanted = charged.is_ok() && (shape.is_error || self.has_parts);
             let Some(first) = records.next().filter(|_| is_wanted) else { return };
             let added = self.tally(service, &shape.text).map(|tally| {
-                let before = tally.hashes();
+                let before = tally.journeys.len();
                 tally.see_first(first.time, shape.version.as_deref());
                 visit(tally, service, shape, &mut std::iter::once(first).chain(records));
-                tally.hashes() - before
+                tally.journeys.len() - before
             });
             charged = added.and_then(|requests| self.charge.grow(requests * REQUEST_BYTES));
         })?;
@@ -234,30 +236,14 @@ fn merged(shapes: Shapes) -> Vec<Group> {
     }
     groups.retain(|group| group.tally.count > 0);
     for group in &mut groups {
-        group.tally.requests.sort_unstable();
-        group.tally.requests.dedup();
+        group.tally.journeys.sort_unstable_by_key(|error| error.hash);
+        group.tally.journeys.dedup_by_key(|error| error.hash);
     }
     groups.sort_by(|one, other| {
         let by_name = || (&one.service, &one.text).cmp(&(&other.service, &other.text));
         other.tally.count.cmp(&one.tally.count).then_with(by_name)
     });
     groups
-}
-
-/// The number of all affected requests. A background call affects a request only if its trace has
-/// another error, as when a load generator calls a service that fails.
-fn count_requests(groups: &mut [Group]) -> u64 {
-    let mut requests = Vec::from_iter(groups.iter().flat_map(|it| &it.tally.requests).copied());
-    // Each list is sorted, which this sort uses.
-    requests.sort();
-    requests.dedup();
-    for Group { tally, .. } in groups.iter_mut().filter(|it| !it.tally.background.is_empty()) {
-        let affected = tally.background.drain(..).filter(|it| requests.binary_search(it).is_ok());
-        tally.requests.extend(affected);
-        tally.requests.sort_unstable();
-        tally.requests.dedup();
-    }
-    requests.len() as u64
 }
 
 /// An empty group for each pattern with variable words among the shapes of a service.
@@ -287,7 +273,8 @@ fn described(
     context: &QueryContext,
     errors: &Scope,
     groups: Vec<Group>,
-    buckets: usize,
+    requests: &AffectedRequests,
+    buckets: Option<TimeBuckets>,
 ) -> Result<Vec<ErrorGroup>, QueryError> {
     let records = newest_records(context, &groups)?;
     let examples = |group: &Group| {
@@ -302,7 +289,7 @@ fn described(
         .zip(context.snapshot.time_bounds())
         .is_some_and(|(start, (first, _))| first < start);
     let mut described = Vec::new();
-    let mut requests = Vec::new();
+    let mut hashes = Vec::new();
     for ((group, example), fields) in groups.into_iter().zip(newest).zip(fields) {
         let parts =
             ErrorText::fields().map(|names| first_text(&fields, &names).unwrap_or_default().1);
@@ -332,9 +319,9 @@ fn described(
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
-            requests: group.tally.requests.len() as u64,
+            requests: requests.among(&group.tally.journeys),
             folded_into: None,
-            trend: (0..buckets)
+            trend: (0..buckets.map_or(1, |it| it.count))
                 .map(|at| group.tally.trend.get(&at).copied().unwrap_or(0))
                 .collect(),
             first_seen,
@@ -346,9 +333,9 @@ fn described(
             example,
             journeys,
         });
-        requests.push(group.tally.requests);
+        hashes.push(group.tally.journeys.iter().map(|error| error.hash).collect());
     }
-    fold_by_requests(&mut described, &requests);
+    fold_by_requests(&mut described, &hashes);
     Ok(described)
 }
 

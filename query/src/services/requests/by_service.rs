@@ -8,7 +8,7 @@ use needle_storage::predicate::{Field, FieldTest, Predicate};
 use regex::RegexBuilder;
 
 /// The records of these services.
-pub(super) fn of_services(names: &BTreeSet<String>) -> Predicate {
+pub(crate) fn of_services(names: &BTreeSet<String>) -> Predicate {
     // One pattern is tested once for each different name, and compares no names as numbers.
     let escaped: Vec<String> = names.iter().map(|name| regex::escape(name)).collect();
     let named = RegexBuilder::new(&format!("^(?:{})$", escaped.join("|")))

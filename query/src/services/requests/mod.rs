@@ -28,7 +28,8 @@ use needle_storage::{ColumnScan, ReadError};
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
 use crate::rollups::{Cell, Question, decode};
-use by_service::{ByService, of_services};
+use by_service::ByService;
+pub(crate) use by_service::of_services;
 pub(crate) use resolve::{Resolved, is_resolved, resolve};
 pub(crate) use series::series;
 pub(crate) use stats::{RequestStats, RequestSummary};
@@ -40,7 +41,7 @@ fn may_be_entry(kind: SpanKind) -> bool {
 }
 
 /// The spans that [`serves_request`] accepts; with `failed`, those of them that failed.
-fn served_spans(failed: bool) -> Predicate {
+pub(crate) fn served_spans(failed: bool) -> Predicate {
     let equals = |field, text| Predicate::compare(field, Comparison::Equal, text);
     let kinds = ["server", "consumer"].map(|kind| equals(Field::SpanKind, kind));
     let mut all = vec![Predicate::Signal(Signal::Spans), Predicate::Or(kinds.into())];

@@ -1,0 +1,166 @@
+//! Counts the requests among the journeys of some errors. The others are background journeys, as in
+//! the list of journeys: jobs, polls, and logs beside them.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use needle_sql::steps::Seeds;
+use needle_storage::ReadError;
+use needle_storage::model::{RecordId, Signal, UnixNanos};
+use needle_storage::predicate::Predicate;
+
+use super::error_tally::JourneyError;
+use crate::engine::context::QueryContext;
+use crate::journey::background::KindFilter;
+use crate::response::JourneyKind;
+use crate::rollups::reader::Reader;
+use crate::search::error_records::{COLUMNS, Occurrence};
+use crate::services::requests::{of_services, served_by_spans, served_spans};
+
+/// So many journeys are looked up at once. More are first narrowed by a scan of root spans.
+const LOOKUPS_FEW: usize = 128;
+/// That scan finds the jobs that began at most so long before the time range.
+const JOB_NS_MAX: i64 = 3_600_000_000_000;
+
+type Hashes = HashSet<u64, ahash::RandomState>;
+type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
+
+pub(super) struct AffectedRequests {
+    /// The number of all requests with an error.
+    pub(super) total: u64,
+    background: Hashes,
+}
+
+impl AffectedRequests {
+    /// Judges the errors of some groups, each with its service.
+    pub(super) fn of<'g>(
+        context: &QueryContext,
+        groups: impl Iterator<Item = (&'g str, &'g [JourneyError])>,
+        range: TimeRange,
+    ) -> Result<AffectedRequests, ReadError> {
+        let mut errors = Vec::new();
+        for (service, own) in groups {
+            errors.extend(own.iter().map(|error| (service, error)));
+        }
+        // The errors of each group are sorted, which this sort uses.
+        errors.sort_by_key(|(_, error)| error.hash);
+        let journeys = errors.chunk_by(|one, other| one.1.hash == other.1.hash);
+        let all = journeys.clone().count();
+        // A background journey stays within one service.
+        let local = journeys.filter(|errors| errors.iter().all(|it| it.0 == errors[0].0));
+        let mut candidates = Vec::from_iter(local.map(|errors| errors[0]));
+        if candidates.len() > LOOKUPS_FEW {
+            narrow(context, &mut candidates, range)?;
+        }
+        let hashes: HashMap<RecordId, u64, ahash::RandomState> =
+            candidates.iter().map(|(_, error)| (error.record.0, error.hash)).collect();
+        let records = candidates.iter().map(|(_, error)| error.record).collect();
+        let seeds =
+            Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None };
+        let cancelled = context.cancelled();
+        let reader = Reader::new(&context.snapshot, &cancelled, range);
+        let mut background = Hashes::default();
+        if !candidates.is_empty() {
+            let filter = KindFilter::new(Some(JourneyKind::Background), reader, served_by_spans);
+            let (coverage, _) = filter.for_each_kept(context, &seeds, &mut |journey| {
+                background
+                    .extend(journey.members.iter().filter_map(|it| hashes.get(&it.record_id)));
+            })?;
+            context.report.add_failures(coverage.failures);
+        }
+        Ok(AffectedRequests { total: (all - background.len()) as u64, background })
+    }
+
+    /// The number of requests among the errors of different journeys.
+    pub(super) fn among(&self, errors: &[JourneyError]) -> u64 {
+        errors.iter().filter(|error| !self.background.contains(&error.hash)).count() as u64
+    }
+}
+
+/// Keeps the errors that may be of a background journey: those of a trace whose root serves no
+/// request, and those without a trace in a service whose requests are spans.
+fn narrow(
+    context: &QueryContext,
+    candidates: &mut Vec<(&str, &JourneyError)>,
+    (start, end): TimeRange,
+) -> Result<(), ReadError> {
+    let services = |has_trace: bool| {
+        let own = candidates.iter().filter(|(_, error)| error.has_trace == has_trace);
+        let names = BTreeSet::from_iter(own.map(|(service, _)| *service));
+        BTreeSet::from_iter(names.into_iter().map(str::to_owned))
+    };
+    let cancelled = context.cancelled();
+    let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
+    let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
+    let mut roots = Hashes::default();
+    let of_traces = services(true);
+    if !of_traces.is_empty() {
+        let is_unserved_root = Predicate::And(vec![
+            Predicate::Signal(Signal::Spans),
+            of_services(&of_traces),
+            Predicate::Not(Box::new(served_spans(false))),
+            Predicate::IsRoot,
+        ]);
+        let wanted: Hashes = candidates.iter().map(|(_, error)| error.hash).collect();
+        reader.scan(&is_unserved_root, &COLUMNS, None, &mut |view, rows| {
+            let hashes = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);
+            roots.extend(hashes.filter(|hash| wanted.contains(hash)));
+        })?;
+    }
+    let mut with_spans = services(false);
+    if !with_spans.is_empty() {
+        with_spans = served_by_spans(&reader, &with_spans)?;
+    }
+    candidates.retain(|(service, error)| match error.has_trace {
+        true => roots.contains(&error.hash),
+        false => with_spans.contains(*service),
+    });
+    context.report.add_failures(reader.coverage().failures);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::model::{Severity, SpanKind, Tenant};
+
+    use crate::language::Query;
+    use crate::response::Scope;
+    use crate::stitch::tests::builder::Shop;
+    use crate::tests::test_store::TestStore;
+
+    /// With 60 of each kind, the scan of root spans runs.
+    #[test]
+    fn errors_and_the_list_of_journeys_count_the_same_requests() {
+        for (each, has_rollups) in [(1, false), (60, false), (60, true)] {
+            let mut shop = Shop::default();
+            for trace in (0..each).map(|at| 1 + 4 * at) {
+                shop.span("web", SpanKind::SERVER, 1, 0, 0, 9).of_trace(trace);
+                shop.log("web", 1, "no stock").of_trace(trace).severity(Severity::ERROR);
+                shop.span("cron", SpanKind::INTERNAL, 2, 0, 0, 9).of_trace(trace + 1).failed();
+
+                shop.span("web", SpanKind::INTERNAL, 3, 0, 0, 9).of_trace(trace + 2).failed();
+                shop.log("web", 1, "job broke").of_trace(trace + 2).severity(Severity::ERROR);
+                shop.span("web", SpanKind::CLIENT, 4, 0, 0, 9).of_trace(trace + 3);
+                shop.span("web", SpanKind::CLIENT, 5, 4, 1, 8).of_trace(trace + 3).failed();
+                shop.log("web", 1, "lost").request(&format!("job-7f3a9c1e-{trace}"));
+                shop.severity(Severity::ERROR);
+            }
+            let store = TestStore::joining(has_rollups);
+            for (part, records) in (0..).zip(shop.records.chunks(100)) {
+                store.append_records(records, part);
+                store.flush();
+            }
+            store.merge();
+            let engine = store.engine();
+            let tenant = Tenant::default();
+            let scope = Scope { query: Query::parse("has:error").unwrap(), ..Scope::default() };
+            let errors = engine.errors(&tenant, Scope::default(), None, None);
+            let errors = store.runtime.block_on(errors).unwrap();
+            let listed = store.runtime.block_on(engine.journey_counts(&tenant, scope)).unwrap();
+            assert_eq!([errors.total_requests, listed.requests], [2 * u64::from(each); 2]);
+            let of_groups: u64 = errors.groups.iter().map(|group| group.requests).sum();
+            assert_eq!(of_groups, errors.total_requests, "{errors:#?}");
+            assert!(errors.groups.iter().any(|it| it.requests == 0 && it.folded_into.is_some()));
+        }
+    }
+}
