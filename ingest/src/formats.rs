@@ -188,3 +188,24 @@ impl Previewer {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use needle_storage::BodyFormat;
+    use needle_storage::model::{Tenant, UnixNanos};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_preview_has_lines_for_each_record_if_only_some_are_read_from_lines() {
+        let line = json!({"body": {"stringValue": "a line"}});
+        let record = json!({"severityNumber": 9, "body": {"stringValue": "a record"}});
+        let body = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [line, record, line]}]}]});
+        let format = BodyFormat::OtlpLogsJson;
+        let request =
+            RawRequest::of(Tenant::default(), format, UnixNanos(1 << 60), body.to_string().into());
+        let preview = Previewer::new(IngestSettings::default()).preview(request).unwrap();
+        assert_eq!(preview.lines, ["a line", "", "a line"]);
+    }
+}

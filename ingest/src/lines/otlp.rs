@@ -36,7 +36,10 @@ impl<'d> LineReader<'d> {
             raw.severity_number == 0 && raw.severity_text.is_empty() && raw.event_name.is_empty();
         let line = raw.body.filter(|(kind, text)| is_unread && is_line(*kind, text));
         let Some((body_kind, line)) = line else {
-            self.rows.append(place, raw);
+            if self.rows.append(place, raw) {
+                // It was read from no lines.
+                self.previewed.iter_mut().for_each(|previewed| previewed.push(String::new()));
+            }
             return;
         };
         let attributes = self.rows.builder.attributes();
