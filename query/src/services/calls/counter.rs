@@ -17,9 +17,8 @@ use super::callees::Examples;
 use super::repeats::{MostRepeated, Repeats};
 use crate::language::background_calls;
 use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX, CALL_STATEMENTS_AT_ONCE};
-use crate::rollups::encode;
 use crate::rollups::sketch::SketchBuilder;
-use crate::stitch::duplicate_statements::{Statement, duplicates, product_of};
+use crate::stitch::duplicate_statements::{Statement, Text, duplicates, product_of};
 
 pub(super) const COLUMNS: [&str; 8] = [
     column::SERVICE_NAME,
@@ -151,10 +150,10 @@ pub(super) struct StoredCalls {
 #[derive(Default)]
 pub(super) struct CallCounter {
     keys: IndexSet<CallKey, ahash::RandomState>,
-    /// For each key, the hash of the product of its target and of its label.
-    operations: Vec<u64>,
+    /// For each key, the hash of the product of its target, and its statement.
+    statements: Vec<(u64, Text)>,
     /// The statements that are not counted yet, because their duplicates may follow. The group is
-    /// the trace, the service and the operation, and the number is the place in this list.
+    /// the trace, the service and the product, and the number is the place in this list.
     waiting: Vec<Statement<(TraceId, u64, u64), u64>>,
     /// The entry of each of them.
     waiting_entries: Vec<usize>,
@@ -187,11 +186,13 @@ impl CallCounter {
             let has_failed = view.status(row) == Some(StatusCode::ERROR);
             let mut call = Totals::of_call(view.duration_ns(row).unwrap_or(0), has_failed);
             match (self.keys[number].target_kind(), view.trace_id(row).zip(view.span_id(row))) {
-                (Some(TargetKind::Database), Some((trace_id, id))) => {
+                (Some(TargetKind::Database | TargetKind::Cache), Some((trace_id, id))) => {
+                    let (product, text) = self.statements[number];
                     let scope = view.scope().and_then(|scopes| scopes.get(row));
                     let hash = |text: &str| XxHash3_64::oneshot(text.as_bytes());
                     self.waiting.push(Statement {
-                        group: (trace_id, hash(view.service(row)), self.operations[number]),
+                        group: (trace_id, hash(view.service(row)), product),
+                        text,
                         scope: hash(scope.unwrap_or_default()),
                         id,
                         parent: view.parent_span_id(row),
@@ -258,9 +259,11 @@ impl CallCounter {
         }
         let (number, is_new) = self.keys.insert_full(key);
         if is_new {
-            let CallKey { target, label, .. } = &self.keys[number];
+            let CallKey { target, label, statement, .. } = &self.keys[number];
             let product = target.as_ref().and_then(|it| it.system.as_deref()).map(product_of);
-            self.operations.push(XxHash3_64::oneshot(&encode(&(product, label))));
+            let text = Text::of(label.as_deref().unwrap_or_default(), statement.as_deref());
+            self.statements
+                .push((XxHash3_64::oneshot(product.unwrap_or_default().as_bytes()), text));
         }
         number
     }

@@ -115,10 +115,12 @@ impl<'v, 'a> PeerReader<'v, 'a> {
             let scope = scopes.and_then(|scopes| scopes.get(row)).unwrap_or_default();
             let system = peer.target.as_ref().and_then(|target| target.system.as_deref());
             let hash = |text: &str| XxHash3_64::oneshot(text.as_bytes());
-            let database = system.filter(|_| kind == TargetKind::Database).map(|system| Database {
-                product: hash(product_of(system)) as u16,
-                scope: hash(scope) as u32,
-            });
+            let database = system
+                .filter(|_| matches!(kind, TargetKind::Database | TargetKind::Cache))
+                .map(|system| Database {
+                    product: hash(product_of(system)) as u16,
+                    scope: hash(scope) as u32,
+                });
             let is_system = kind != TargetKind::Endpoint;
             Some(PeerNumber { number: number_of(&peer), is_system, database })
         })

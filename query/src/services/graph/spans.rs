@@ -10,7 +10,7 @@ use super::peers::{PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
-use crate::stitch::duplicate_statements::{Statement, duplicates};
+use crate::stitch::duplicate_statements::{Statement, Text, duplicates};
 
 /// The scope of a span that matches the query.
 pub(super) const MATCHING: u32 = 1;
@@ -232,6 +232,7 @@ impl Trace<'_> {
             Some(Statement {
                 group,
                 scope: database.scope,
+                text: Text::default(),
                 id: span.span_id,
                 parent: span.parent,
                 has_failed: span.failed,

@@ -13,6 +13,7 @@ use super::access_line::AccessLine;
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::response::TargetKind;
+use crate::stitch::duplicate_statements::Text;
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]
@@ -22,6 +23,8 @@ pub(crate) struct SourceInterner {
     processes: HashMap<usize, Arc<ProcessId>, ahash::RandomState>,
     /// Names of services, spans and targets, and labels.
     names: HashSet<Arc<str>, ahash::RandomState>,
+    /// By the hash of what they are derived from.
+    statements: HashMap<u64, Text, ahash::RandomState>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -80,14 +83,23 @@ impl SourceInterner {
         let labelled = LabelSource::of_span(&span);
         let label = self.name(&labelled.label().unwrap_or_default());
         let target = labelled.target().map(|it| (self.name(&it.to_string()), it.kind.into()));
-        let scope_name = matches!(target, Some((_, TargetKind::Database))).then(|| {
+        let is_statement = matches!(target, Some((_, TargetKind::Database | TargetKind::Cache)));
+        let statement = is_statement.then(|| {
             let name = common.scope.iter().find(|(key, _)| key == "name");
-            self.name(name.and_then(|(_, name)| name.as_str()).unwrap_or_default())
+            let scope = self.name(name.and_then(|(_, name)| name.as_str()).unwrap_or_default());
+            let text = || Text::of(&label, labelled.statement_pattern().as_deref());
+            (
+                scope,
+                *self
+                    .statements
+                    .entry(self.statements.hasher().hash_one(labelled))
+                    .or_insert_with(text),
+            )
         });
         SpanHeader {
             label,
             target,
-            scope_name,
+            statement,
             record_id: common.record_id,
             trace_id: common.trace_id,
             span_id: common.span_id,

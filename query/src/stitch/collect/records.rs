@@ -15,6 +15,7 @@ use needle_storage::model::{
 
 use super::access_line::{AccessLine, duration_in};
 use crate::response::{Inference, TargetKind};
+use crate::stitch::duplicate_statements::Text;
 
 /// The fields of a span that stitching needs.
 #[derive(Clone, Debug)]
@@ -31,8 +32,8 @@ pub(crate) struct SpanHeader {
     pub(crate) label: Arc<str>,
     /// The name of its target, and what that is.
     pub(crate) target: Option<(Arc<str>, TargetKind)>,
-    /// The name of its instrumentation, if it calls a database.
-    pub(crate) scope_name: Option<Arc<str>>,
+    /// The name of its instrumentation and its statement, if it calls a database or a cache.
+    pub(crate) statement: Option<(Arc<str>, Text)>,
     pub(crate) source: Arc<RecordSource>,
     /// Those of [`SPAN_KEYS`](super::SPAN_KEYS) that are not only read for the label and target.
     pub(crate) attributes: Attributes,

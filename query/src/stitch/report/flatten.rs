@@ -123,10 +123,12 @@ fn flag_duplicate_statements(tree: &mut Tree) {
     let statements = tree.nodes.iter().enumerate().filter_map(|(number, node)| {
         let span = node.span.as_ref()?;
         let product = product_of(&span.target.as_ref()?.0);
-        let group = (span.trace_id?, &*node.service, product, &*span.label);
+        let group = (span.trace_id?, &*node.service, product);
+        let (scope, text) = span.statement.as_ref()?;
         Some(Statement {
             group,
-            scope: span.scope_name.as_deref()?,
+            scope: &**scope,
+            text: *text,
             id: span.span_id?,
             parent: span.parent_span_id,
             has_failed: span.status == StatusCode::ERROR,
