@@ -205,6 +205,9 @@ mod tests {
             ("service:shop kind:span", spent, "may: try `service:shop | where journey(kind:span)`"),
             ("GET on kv:6379", spent, "try `needle.label:GET needle.target:\"kv:6379\"`"),
             ("web SELECT orders on postg…", spent, "try `needle.label:\"SELECT orders\"`"),
+            ("├ web GET on redis kv", spent, "try `needle.label:GET`"),
+            ("\"web SELECT orders\"", spent, "try `needle.label:\"SELECT orders\"`"),
+            ("web POST /v1/char…", spent, "try `needle.label:/^POST \\/v1\\/char/`"),
             ("has:error", spent, "none"),
         ] {
             let note = among(10, move |context| {

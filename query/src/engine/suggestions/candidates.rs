@@ -25,11 +25,14 @@ const SOURCE_FIELDS: [&str; 8] = [
 ];
 /// The first words of a query that are tried as their values.
 const NAME_WORDS_MAX: usize = 2;
+const TREE_LINES: [char; 5] = ['│', '├', '└', '─', ' '];
 pub(super) const ONLY_FAILED: &str = "no record is an error, but requests have failed";
 
 /// A method with its route, or a verb of SQL with its table.
 static LABEL_FORM: LazyLock<Regex> =
     LazyLock::new(|| form(r"^(?:[A-Z]{3,7} /|(?:SELECT|INSERT|UPDATE|DELETE) [^ ])[^ ]*$"));
+/// The commands of a cache.
+static COMMAND_FORM: LazyLock<Regex> = LazyLock::new(|| form(r"^[A-Z]{3,}(?: [A-Z]{3,})*$"));
 /// A host with its port, and perhaps a system before it.
 static TARGET_FORM: LazyLock<Regex> =
     LazyLock::new(|| form(r"^(?:[a-z._]+ )?[a-z0-9.-]+:[0-9]{4,5}$"));
@@ -150,21 +153,35 @@ impl<'q> Typed<'q> {
         Some([candidate(LABEL, "labels", of_label), candidate(TARGET, "targets", of_target)])
     }
 
-    /// The label and the target of a pasted row of a waterfall. The row may begin with its service,
-    /// and its target may be cut.
+    /// The label and the target of a pasted row of a waterfall. The row may begin with the lines of
+    /// its tree and with its service, and its label or its target may be cut.
     fn row(&self) -> Option<Candidate> {
-        let text = self.query.text().trim().trim_matches('"');
-        let (label, target) = text.rsplit_once(" on ").or_else(|| text.rsplit_once(" → "))?;
-        let after_service = label.split_once(' ').map(|(_, rest)| rest);
-        let label = after_service.filter(|rest| LABEL_FORM.is_match(rest)).unwrap_or(label);
+        let text = self.query.text().trim_start_matches(TREE_LINES).trim().trim_matches('"');
+        let parts = text.rsplit_once(" on ").or_else(|| text.rsplit_once(" → "));
+        let (head, target) = parts.unwrap_or((text, ""));
+        let is_label =
+            |it: &&str| LABEL_FORM.is_match(it) || parts.is_some() && COMMAND_FORM.is_match(it);
+        let after_service = head.split_once(' ').map(|(_, rest)| rest);
+        let known = Some(head).filter(is_label).or(after_service.filter(is_label));
+        let label = known.unwrap_or(head);
+        // A label alone is a candidate of its own.
+        if parts.is_none()
+            && (known.is_none()
+                || label == self.query.text().trim_matches('"') && !label.ends_with('…'))
+        {
+            return None;
+        }
         let has_target = TARGET_FORM.is_match(target);
-        let is_row = has_target || LABEL_FORM.is_match(label);
-        let mut query = format!("{LABEL}:{}", listed(label));
+        let value = match label.strip_suffix('…') {
+            Some(start) => regex_text(&format!("^{}", regex::escape(start))),
+            None => listed(label),
+        };
+        let mut query = format!("{LABEL}:{value}");
         query.extend(has_target.then(|| format!(" {TARGET}:{}", listed(target))));
         Some(Candidate {
             query,
             reason: "words do not search labels and targets".to_owned(),
-            chance: if is_row { Chance::Likely } else { Chance::Remote },
+            chance: if has_target || known.is_some() { Chance::Likely } else { Chance::Remote },
         })
     }
 
