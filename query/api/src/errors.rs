@@ -55,8 +55,8 @@ pub struct ErrorGroup {
     pub stack: Option<String>,
     /// Number of errors.
     pub count: u64,
-    /// Number of the affected requests: the different trace ids of the errors, and the request ids
-    /// of those without one. A background journey, such as a job or a poll, is no request.
+    /// Number of the affected requests: the different journeys of the errors. A background
+    /// journey, such as a job or a poll, is no request.
     pub requests: u64,
     /// The `id` of a listed group with the same requests. One failure causes both.
     #[schema(required)]

@@ -70,28 +70,27 @@ impl<'r> KindFilter<'r> {
     }
 
     fn kind_of(&self, journey: &BulkJourney) -> JourneyKind {
+        let has_spans = |service: &str| self.is_served_by_spans.get(service) == Some(&true);
         match &journey.unserved {
-            Some(it) if !it.may_be_request || self.is_served_by_spans[&*it.service] => {
-                JourneyKind::Background
-            }
+            Some(it) if it.is_background(has_spans(&it.service)) => JourneyKind::Background,
             _ => JourneyKind::Request,
         }
     }
 
-    /// Visits the wanted journeys of some seeds. Returns the coverage and the number of the others.
-    pub(crate) fn for_each_kept(
+    /// Visits all journeys of some seeds, each with its kind.
+    pub(crate) fn for_each(
         mut self,
         read: &impl BulkReader,
         seeds: &Seeds,
-        visit: &mut dyn FnMut(&BulkJourney),
-    ) -> Result<(Coverage, u64), ReadError> {
+        visit: &mut dyn FnMut(&BulkJourney, JourneyKind),
+    ) -> Result<Coverage, ReadError> {
         let coverage =
             bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
-                self.keep(journeys)?.iter().for_each(&mut *visit);
+                self.read_sources(&journeys)?;
+                journeys.iter().for_each(|journey| visit(journey, self.kind_of(journey)));
                 Ok(())
             })?;
-        let removed = self.removed;
-        Ok((self.finish(coverage), removed))
+        Ok(self.finish(coverage))
     }
 
     /// Adds what it could not read to the coverage of an answer.
@@ -109,9 +108,13 @@ pub(crate) fn count(
 ) -> Result<JourneyCounts, ReadError> {
     let cancelled = || read.is_cancelled();
     let reader = Reader::new(read.snapshot(), &cancelled, (seeds.start, seeds.end));
-    let filter = KindFilter::new(Some(JourneyKind::Request), reader, served_by_spans);
+    let filter = KindFilter::new(None, reader, served_by_spans);
     let mut requests = 0;
-    let (coverage, background) = filter.for_each_kept(read, seeds, &mut |_| requests += 1)?;
+    let mut background = 0;
+    let coverage = filter.for_each(read, seeds, &mut |_, kind| match kind {
+        JourneyKind::Background => background += 1,
+        JourneyKind::Request => requests += 1,
+    })?;
     let completeness = completeness(&coverage);
     Ok(JourneyCounts { requests, background, notes: Vec::new(), completeness })
 }

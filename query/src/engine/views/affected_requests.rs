@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
 use needle_storage::ReadError;
-use needle_storage::model::{RecordId, Signal, UnixNanos};
+use needle_storage::model::{CanonicalId, RecordId, Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
 
 use super::error_tally::JourneyError;
@@ -14,7 +14,7 @@ use crate::engine::context::QueryContext;
 use crate::journey::background::KindFilter;
 use crate::response::JourneyKind;
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{COLUMNS, Occurrence};
+use crate::search::error_records::{COLUMNS, Occurrence, hash_of};
 use crate::services::requests::{of_services, served_by_spans, served_spans};
 
 /// So many journeys are looked up at once. More are first narrowed by a scan of root spans.
@@ -28,7 +28,18 @@ type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
 pub(super) struct AffectedRequests {
     /// The number of all requests with an error.
     pub(super) total: u64,
+    /// For each id that was looked up, the hash of the id of its journey.
+    journeys: HashMap<u64, u64, ahash::RandomState>,
+    /// Those of the journeys that are no requests.
     background: Hashes,
+}
+
+/// The errors with one id.
+struct Candidate<'g> {
+    service: &'g str,
+    error: &'g JourneyError,
+    /// Whether all are of that service, as in a background journey.
+    is_local: bool,
 }
 
 impl AffectedRequests {
@@ -44,49 +55,81 @@ impl AffectedRequests {
         }
         // The errors of each group are sorted, which this sort uses.
         errors.sort_by_key(|(_, error)| error.hash);
-        let journeys = errors.chunk_by(|one, other| one.1.hash == other.1.hash);
-        let all = journeys.clone().count();
-        // A background journey stays within one service.
-        let local = journeys.filter(|errors| errors.iter().all(|it| it.0 == errors[0].0));
-        let mut candidates = Vec::from_iter(local.map(|errors| errors[0]));
+        let by_id = errors.chunk_by(|one, other| one.1.hash == other.1.hash);
+        let mut candidates = Vec::from_iter(by_id.clone().map(|errors| {
+            let (service, error) = errors[0];
+            Candidate { service, error, is_local: errors.iter().all(|it| it.0 == service) }
+        }));
         if candidates.len() > LOOKUPS_FEW {
             narrow(context, &mut candidates, range)?;
         }
+        let mut found = AffectedRequests {
+            total: 0,
+            journeys: HashMap::default(),
+            background: Hashes::default(),
+        };
+        if !candidates.is_empty() {
+            found.look_up(context, &candidates, range)?;
+        }
+        found.total = found.requests_among(&found.journeys_of(by_id.map(|errors| errors[0].1)));
+        Ok(found)
+    }
+
+    fn look_up(
+        &mut self,
+        context: &QueryContext,
+        candidates: &[Candidate<'_>],
+        range: TimeRange,
+    ) -> Result<(), ReadError> {
         let hashes: HashMap<RecordId, u64, ahash::RandomState> =
-            candidates.iter().map(|(_, error)| (error.record.0, error.hash)).collect();
-        let records = candidates.iter().map(|(_, error)| error.record).collect();
+            candidates.iter().map(|it| (it.error.record.0, it.error.hash)).collect();
+        let records = candidates.iter().map(|it| it.error.record).collect();
         let seeds =
             Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None };
         let cancelled = context.cancelled();
         let reader = Reader::new(&context.snapshot, &cancelled, range);
-        let mut background = Hashes::default();
-        if !candidates.is_empty() {
-            let filter = KindFilter::new(Some(JourneyKind::Background), reader, served_by_spans);
-            let (coverage, _) = filter.for_each_kept(context, &seeds, &mut |journey| {
-                background
-                    .extend(journey.members.iter().filter_map(|it| hashes.get(&it.record_id)));
-            })?;
-            context.report.add_failures(coverage.failures);
-        }
-        Ok(AffectedRequests { total: (all - background.len()) as u64, background })
+        let filter = KindFilter::new(None, reader, served_by_spans);
+        let coverage = filter.for_each(context, &seeds, &mut |journey, kind| {
+            let Some(own) = CanonicalId::of(&journey.id).map(hash_of) else { return };
+            let seeds = journey.members.iter().filter(|member| member.is_seed);
+            let ids = seeds.filter_map(|seed| hashes.get(&seed.record_id));
+            self.journeys.extend(ids.map(|id| (*id, own)));
+            self.background.extend((kind == JourneyKind::Background).then_some(own));
+        })?;
+        context.report.add_failures(coverage.failures);
+        Ok(())
     }
 
-    /// The number of requests among the errors of different journeys.
-    pub(super) fn among(&self, errors: &[JourneyError]) -> u64 {
-        errors.iter().filter(|error| !self.background.contains(&error.hash)).count() as u64
+    /// The hashes of the journeys of some errors, ascending and different.
+    pub(super) fn journeys_of<'e>(
+        &self,
+        errors: impl Iterator<Item = &'e JourneyError>,
+    ) -> Vec<u64> {
+        let mut all =
+            Vec::from_iter(errors.map(|it| *self.journeys.get(&it.hash).unwrap_or(&it.hash)));
+        // They are nearly sorted, which this sort uses.
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    /// The number of requests among some journeys.
+    pub(super) fn requests_among(&self, journeys: &[u64]) -> u64 {
+        journeys.iter().filter(|journey| !self.background.contains(journey)).count() as u64
     }
 }
 
-/// Keeps the errors that may be of a background journey: those of a trace whose root serves no
-/// request, and those without a trace in a service whose requests are spans.
+/// Keeps the errors whose journey has to be looked up. A trace may be a background journey if its
+/// root serves no request. A request id may be one in a service whose requests are spans, and may
+/// belong to the trace of another error.
 fn narrow(
     context: &QueryContext,
-    candidates: &mut Vec<(&str, &JourneyError)>,
+    candidates: &mut Vec<Candidate<'_>>,
     (start, end): TimeRange,
 ) -> Result<(), ReadError> {
     let services = |has_trace: bool| {
-        let own = candidates.iter().filter(|(_, error)| error.has_trace == has_trace);
-        let names = BTreeSet::from_iter(own.map(|(service, _)| *service));
+        let own = candidates.iter().filter(|it| it.is_local && it.error.has_trace == has_trace);
+        let names = BTreeSet::from_iter(own.map(|it| it.service));
         BTreeSet::from_iter(names.into_iter().map(str::to_owned))
     };
     let cancelled = context.cancelled();
@@ -101,19 +144,20 @@ fn narrow(
             Predicate::Not(Box::new(served_spans(false))),
             Predicate::IsRoot,
         ]);
-        let wanted: Hashes = candidates.iter().map(|(_, error)| error.hash).collect();
+        let wanted: Hashes = candidates.iter().map(|it| it.error.hash).collect();
         reader.scan(&is_unserved_root, &COLUMNS, None, &mut |view, rows| {
             let hashes = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);
             roots.extend(hashes.filter(|hash| wanted.contains(hash)));
         })?;
     }
+    let has_traces = candidates.iter().any(|it| it.error.has_trace);
     let mut with_spans = services(false);
-    if !with_spans.is_empty() {
+    if !with_spans.is_empty() && !has_traces {
         with_spans = served_by_spans(&reader, &with_spans)?;
     }
-    candidates.retain(|(service, error)| match error.has_trace {
-        true => roots.contains(&error.hash),
-        false => with_spans.contains(*service),
+    candidates.retain(|Candidate { service, error, is_local }| match error.has_trace {
+        true => *is_local && roots.contains(&error.hash),
+        false => has_traces || *is_local && with_spans.contains(*service),
     });
     context.report.add_failures(reader.coverage().failures);
     Ok(())
@@ -134,7 +178,9 @@ mod tests {
         for (each, has_rollups) in [(1, false), (60, false), (60, true)] {
             let mut shop = Shop::default();
             for trace in (0..each).map(|at| 1 + 4 * at) {
-                shop.span("web", SpanKind::SERVER, 1, 0, 0, 9).of_trace(trace);
+                let request = format!("req-7f3a9c1e-{trace}");
+                shop.span("web", SpanKind::SERVER, 1, 0, 0, 9).of_trace(trace).request(&request);
+                shop.log("mail", 2, "not sent").request(&request).severity(Severity::ERROR);
                 shop.log("web", 1, "no stock").of_trace(trace).severity(Severity::ERROR);
                 shop.span("cron", SpanKind::INTERNAL, 2, 0, 0, 9).of_trace(trace + 1).failed();
 
@@ -159,7 +205,7 @@ mod tests {
             let listed = store.runtime.block_on(engine.journey_counts(&tenant, scope)).unwrap();
             assert_eq!([errors.total_requests, listed.requests], [2 * u64::from(each); 2]);
             let of_groups: u64 = errors.groups.iter().map(|group| group.requests).sum();
-            assert_eq!(of_groups, errors.total_requests, "{errors:#?}");
+            assert_eq!(of_groups, 3 * u64::from(each), "{errors:#?}");
             assert!(errors.groups.iter().any(|it| it.requests == 0 && it.folded_into.is_some()));
         }
     }

@@ -305,6 +305,7 @@ fn described(
         let first_seen = group.tally.first.unwrap_or(last_seen);
         let message = if location.is_some() { text.title() } else { readable(&group.text) };
         let [.., name, _] = &parts;
+        let affected = requests.journeys_of(group.tally.journeys.iter());
         described.push(ErrorGroup {
             id: format!(
                 "{:016x}",
@@ -319,7 +320,7 @@ fn described(
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
-            requests: requests.among(&group.tally.journeys),
+            requests: requests.requests_among(&affected),
             folded_into: None,
             trend: (0..buckets.map_or(1, |it| it.count))
                 .map(|at| group.tally.trend.get(&at).copied().unwrap_or(0))
@@ -333,7 +334,7 @@ fn described(
             example,
             journeys,
         });
-        hashes.push(group.tally.journeys.iter().map(|error| error.hash).collect());
+        hashes.push(affected);
     }
     fold_by_requests(&mut described, &hashes);
     Ok(described)

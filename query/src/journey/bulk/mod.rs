@@ -42,6 +42,7 @@ use reader::Reading;
 use trees::Stitcher;
 #[cfg(test)]
 pub(crate) use trees::nodes_of;
+pub(crate) use unserved::Unserved;
 
 /// What is wanted of each journey, besides its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -45,6 +45,11 @@ pub(crate) struct Unserved {
 }
 
 impl Unserved {
+    /// Whether it is a background journey, given whether the requests of its service are spans.
+    pub(crate) fn is_background(&self, is_served_by_spans: bool) -> bool {
+        !self.may_be_request || is_served_by_spans
+    }
+
     /// Judges a journey by the service and the role of each record. A trace without its root is not
     /// unserved, because the missing span may be the request.
     pub(super) fn of<S: PartialEq>(
