@@ -9,7 +9,7 @@ use crate::harness::{Server, stdout_of};
 use crate::search::START;
 
 /// Each convention with its name in queries and its meaning.
-const ROWS: [(&str, &str, Convention); 35] = [
+const ROWS: [(&str, &str, Convention); 37] = [
     ("`method`", "the method of an HTTP request", table::METHOD),
     ("`path`", "its path", table::PATH),
     ("`route`", "the template of its path", table::ROUTE),
@@ -24,9 +24,11 @@ const ROWS: [(&str, &str, Convention); 35] = [
     ("`namespace`", "its namespace", table::NAMESPACE),
     ("`host`", "its host name", table::HOST),
     ("", "its machine, which has one clock", table::MACHINE),
+    ("", "its zone, which can be a root cause", table::ZONE),
     ("", "its address, by which callers name it", table::ADDRESS),
     ("`version`", "the version of its service", table::VERSION),
     ("`env`", "its environment", table::ENVIRONMENT),
+    ("", "the customer of a request, who can be a root cause", table::CUSTOMER),
     ("`needle.peer`", "the other side of a call; the graph takes the host of a URL", table::PEER),
     ("`needle.statement`", "the statement of a database", table::STATEMENT),
     ("", "the name of a database", table::DATABASE),

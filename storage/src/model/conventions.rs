@@ -111,6 +111,32 @@ pub const HOST: Convention = Convention::of(&["host.name"], &["hostname", "host"
 /// The machine of a process. All processes of a machine have the same clock.
 pub const MACHINE: Convention =
     Convention::of(&["k8s.node.name", "host.id"], &["kubernetes.host", "kubernetes.node_name"]);
+/// The availability zone of a process.
+pub const ZONE: Convention = Convention::of(
+    &["cloud.availability_zone"],
+    &["topology.kubernetes.io/zone", "availability_zone", "zone"],
+);
+/// Whom a request is for: an organization, or else a user.
+pub const CUSTOMER: Convention = Convention::of(
+    &[],
+    &[
+        "customer.id",
+        "customer_id",
+        "customer",
+        "tenant.id",
+        "tenant_id",
+        "tenant",
+        "organization.id",
+        "org_id",
+        "account.id",
+        "account_id",
+        "merchant.id",
+        "merchant_id",
+        "enduser.id",
+        "user.id",
+        "user_id",
+    ],
+);
 /// The network address of a process.
 pub const ADDRESS: Convention = Convention::of(&["k8s.pod.ip", "host.ip"], &["container.ip"]);
 /// The version of a service. A key `version` is as often that of a protocol or a document.
