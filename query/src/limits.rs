@@ -271,7 +271,7 @@ pub(crate) const TAILS_BYTES_MAX: usize = if cfg!(test) { 64 << 10 } else { 32 <
 /// Older matches that a tail can send first.
 pub(crate) const TAIL_BACKFILL_MAX: usize = 10_000;
 
-/// The search for causes reads about so many records of its time range, and fewer of earlier times.
+/// The search for causes reads a time range with so many records whole.
 pub(crate) const WHY_RECORDS_MAX: u64 = 120_000;
 
 const _: () = {

@@ -1,4 +1,4 @@
-//! Causes: where a trouble began.
+//! The root causes of incidents.
 
 use needle_storage::model::UnixNanos;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use crate::completeness::Completeness;
 use crate::time::{self, Rfc3339Time};
 
-/// Where the trouble of a time range began.
+/// The root causes of the incidents of a time range.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct WhyAnswer {
     /// The highest score first. Empty if nothing is wrong.
@@ -53,7 +53,7 @@ pub enum Verdict {
     Causes,
     /// Nothing has changed enough.
     Quiet,
-    /// The time range or the baseline has too few requests.
+    /// The time range or the baseline has too few requests, or not all records could be read.
     #[default]
     TooLittleData,
     /// A newer server has sent one that this program does not know.
@@ -61,26 +61,32 @@ pub enum Verdict {
     Unknown,
 }
 
-/// A service in which a trouble began.
+/// The root cause of one incident.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cause {
-    /// `service.name`.
+    /// The name of the culprit. For a customer, the `service.name` with the strongest evidence.
     pub service: String,
+    /// What is at fault. Null only in the answer of an older server.
+    #[schema(required)]
+    pub culprit: Option<Culprit>,
     /// The operation of the strongest evidence, if it has one.
     pub operation: Option<String>,
-    /// What kind of trouble it is.
+    /// What kind of incident it is.
     pub kind: CauseKind,
-    /// It grows with the hurt requests and with their harm. It only orders the causes of an answer.
+    /// Its harm, in failed requests. It only orders the causes of an answer.
     pub score: f64,
-    /// From 0 to 1. It grows with the evidence, and is no measured probability.
+    /// The estimated probability that the culprit is right, from 0 to 1.
     pub confidence: f64,
+    /// Another culprit that explains the same requests nearly as well.
+    #[schema(required)]
+    pub alternative: Option<Alternative>,
     /// What has happened.
     pub summary: String,
     /// The time of the first hurt request, which may be before the time range.
     #[serde(with = "time")]
     #[schema(value_type = Rfc3339Time)]
     pub began: UnixNanos,
-    /// The time of the last one, if the trouble is over.
+    /// The time of the last one, if the incident is over.
     #[serde(with = "time")]
     #[schema(value_type = Option<Rfc3339Time>)]
     pub ended: Option<UnixNanos>,
@@ -95,9 +101,15 @@ pub struct Cause {
     /// The hurt requests of the time range, without those that usually have the symptom. A
     /// silence has none.
     pub requests: u64,
+    /// Those of them that have failed.
+    pub failed_requests: u64,
+    /// The time that they have lost together, in nanoseconds.
+    pub lost_ns: i64,
+    /// Whether `requests` and `trend` are estimated from a sample, and not counted.
+    pub is_estimate: bool,
     /// False if it rests on logs without ids. Each then counts as a request.
     pub has_ids: bool,
-    /// The same in equal parts of the time range.
+    /// The hurt requests in equal parts of the time range.
     pub trend: Vec<u64>,
     /// The services that suffer from it, the most hurt first.
     pub affected: Vec<AffectedService>,
@@ -111,17 +123,85 @@ pub struct Cause {
     pub evidence: Vec<Evidence>,
 }
 
-/// What kind of trouble a cause is.
+/// What is at fault for an incident.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Culprit {
+    /// What it is.
+    pub kind: CulpritKind,
+    /// `service.name`, the name of a target, or the value of the attribute that names it.
+    pub name: String,
+    /// The version of a service that has the fault, if others do not.
+    #[schema(required)]
+    pub version: Option<String>,
+    /// The only instance of a service that has it.
+    #[schema(required)]
+    pub instance: Option<String>,
+    /// The pattern of the only statement of a database that has it.
+    #[schema(required)]
+    pub statement: Option<String>,
+}
+
+/// What a culprit is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CulpritKind {
+    /// A service, as the callee or as the caller.
+    Service,
+    /// A database.
+    Database,
+    /// Redis, Valkey or Memcached.
+    Cache,
+    /// A queue or a topic.
+    Queue,
+    /// The product behind several queues.
+    Broker,
+    /// The provider of a language model.
+    Model,
+    /// Any other server that sends no records.
+    Partner,
+    /// An availability zone.
+    Zone,
+    /// A host or a node of Kubernetes.
+    Machine,
+    /// A customer, a tenant or a user.
+    Customer,
+    /// A newer server has sent one that this program does not know.
+    #[serde(other, skip_serializing)]
+    Unknown,
+}
+
+/// The second most likely culprit of an incident.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Alternative {
+    /// What may be at fault instead.
+    pub culprit: Culprit,
+    /// What would tell the two apart.
+    pub summary: String,
+}
+
+impl Cause {
+    /// The name of its culprit, with what that is unless it is a service: `eu-1b (zone)`.
+    pub fn title(&self) -> String {
+        match &self.culprit {
+            Some(Culprit { kind, name, .. }) if *kind != CulpritKind::Service => {
+                format!("{name} ({})", crate::name_of(kind))
+            }
+            _ => self.service.clone(),
+        }
+    }
+}
+
+/// What kind of incident a cause has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CauseKind {
-    /// The service takes longer.
+    /// The culprit takes longer.
     Slow,
     /// Calls take longer outside of the service.
     Network,
-    /// The service fails or reports errors.
+    /// It fails or reports errors.
     Errors,
-    /// It skips steps, makes more calls, is silent, or gets far more requests.
+    /// It skips steps, makes more calls, is silent, or gets or sends far more requests.
     Changed,
     /// A newer server has sent one that this program does not know.
     #[serde(other, skip_serializing)]
@@ -170,4 +250,7 @@ pub struct Evidence {
     pub journeys: Vec<String>,
     /// A query for the records that show it.
     pub query: String,
+    /// The number of records that `query` finds in the time range. Null if the time ran out.
+    #[schema(required)]
+    pub count: Option<u64>,
 }

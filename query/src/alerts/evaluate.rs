@@ -45,7 +45,7 @@ pub(super) async fn find(
 ) -> Result<Evaluation, QueryError> {
     let window = rule.window_at(time);
     if rule.text.why {
-        let answer = causes(engine, rule, rule.query.clone(), window, timeout).await?;
+        let answer = causes(engine, rule, rule.query.clone(), window, timeout).await?.answer;
         let mut collector = Collector::new(rule, &known);
         collector.add_causes(answer.causes);
         let mut notes = answer.notes;

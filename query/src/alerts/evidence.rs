@@ -3,22 +3,26 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use needle_storage::model::{Record, Severity, UnixNanos};
+use needle_storage::model::{CanonicalId, Record, Severity, UnixNanos};
 
 use super::alert::{Alert, AlertCause, AlertEvidence, AlertPage};
 use super::findings::{Evaluation, Finding, range_of};
 use super::queries::{causes, within};
 use super::rule::Rule;
+use crate::analysis::Diagnosis;
 use crate::engine::QueryEngine;
 use crate::language::Query;
 use crate::output::plain_text::{journey_id, one_line, record_line, record_message};
-use crate::response::{Cause, CauseField, SearchRequest};
+use crate::response::{Cause, CauseField, CauseKind, SearchRequest};
+use crate::search::error_records::hash_of;
 
 /// The evidence holds up an alert for at most this long.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 const SAMPLES: usize = 3;
 /// The samples are chosen among so many of the newest records.
 const CANDIDATES: usize = 100;
+/// The requests of so many of them decide the cause.
+const WITNESSES: usize = 20;
 const SAMPLE_BYTES_MAX: usize = 500;
 const CAUSE_BYTES_MAX: usize = 1000;
 const MINUTE_NS: i64 = 60_000_000_000;
@@ -52,15 +56,16 @@ pub(super) async fn add(
         let samples = samples(engine, rule, finding, time, left()).await;
         found.push((finding, samples));
     }
-    let mut all_causes = Vec::new();
+    let mut diagnosis = Diagnosis::default();
     if !found.is_empty() && !rule.text.why {
         // The rule's query selects the victims, and would hide the healthy requests.
         let range = range_of(rule, time, CAUSE_RANGE_MIN_NS);
         let answer = causes(engine, rule, Query::default(), range, left()).await;
-        all_causes = answer.map(|answer| answer.causes).unwrap_or_default();
+        diagnosis = answer.unwrap_or_default();
     }
-    for (finding, samples) in found {
-        let cause = finding.cause.as_ref().or_else(|| cause_of(finding, &samples, &all_causes));
+    for (finding, mut samples) in found {
+        let cause = finding.cause.as_ref().or_else(|| cause_of(finding, &samples, &diagnosis));
+        samples.truncate(SAMPLES);
         let example = cause.and_then(|cause| cause.evidence.first()?.journeys.first().cloned());
         finding.evidence = Some(AlertEvidence {
             time,
@@ -108,7 +113,7 @@ async fn samples(
         within(timeout, engine.with_timeout(timeout).search(&rule.id.tenant, request)).await;
     let mut records = answer.map(|answer| answer.records).unwrap_or_default();
     if is_sorted {
-        records.truncate(SAMPLES);
+        records.truncate(WITNESSES);
         return records;
     }
     records.sort_by_key(|record| match record {
@@ -121,30 +126,55 @@ async fn samples(
     });
     let has_error = first.first().is_some_and(Record::is_error);
     let all = first.into_iter().chain(repeated);
-    all.filter(|record| record.is_error() || !has_error).take(SAMPLES).collect()
+    all.filter(|record| record.is_error() || !has_error).take(WITNESSES).collect()
 }
 
-/// The cause that is in a service of the finding, or else the first that hurts one.
-fn cause_of<'c>(finding: &Finding, samples: &[Record], causes: &'c [Cause]) -> Option<&'c Cause> {
+/// The cause that has hurt the requests of most records of a finding. Where ids cannot tell, it is
+/// the cause in a service of the finding, or else the first that affects one.
+fn cause_of<'d>(
+    finding: &Finding,
+    records: &[Record],
+    diagnosis: &'d Diagnosis,
+) -> Option<&'d Cause> {
+    let causes = || diagnosis.answer.causes.iter().zip(&diagnosis.hurt);
+    let ids = records.iter().filter_map(journey_id).filter_map(|id| CanonicalId::of(&id));
+    let hashes = Vec::from_iter(ids.map(hash_of));
+    let shared = causes().filter_map(|(cause, hurt)| {
+        let hurt = hurt.as_ref()?;
+        Some((cause, hashes.iter().filter(|hash| hurt.contains(hash)).count()))
+    });
+    // A delay in all requests also has the failed ones, so an error takes a cause of errors first.
+    let is_error = records.first().is_some_and(Record::is_error);
+    let rank = |(cause, count): &(&Cause, usize)| {
+        (2 * count > hashes.len() && is_error == (cause.kind == CauseKind::Errors), *count)
+    };
+    if let Some((cause, _)) = shared.filter(|(_, count)| *count > 0).rev().max_by_key(rank) {
+        return Some(cause);
+    }
+    // The journey of a request id may have a trace id, by which the cause knows it.
+    let has_traces = records.iter().any(|record| record.common().trace_id.is_some());
+    let open = || causes().filter(|(_, hurt)| hurt.is_none() || !has_traces).map(|(it, _)| it);
     let is_its = |service: &String| {
         finding.labels.get("service") == Some(service)
-            || samples.iter().any(|record| record.common().service == *service)
+            || records.iter().any(|record| record.common().service == *service)
     };
-    let hurts = |cause: &&Cause| cause.affected.iter().any(|victim| is_its(&victim.service));
-    causes.iter().find(|cause| is_its(&cause.service)).or_else(|| causes.iter().find(hurts))
+    let affects = |cause: &&Cause| cause.affected.iter().any(|it| is_its(&it.service));
+    open().find(|cause| is_its(&cause.service)).or_else(|| open().find(affects))
 }
 
 fn in_short(cause: &Cause) -> AlertCause {
     let mut summary = cause.summary.clone();
     let fields =
         cause.fields.iter().map(|CauseField { field, value, .. }| format!("{field}={value}"));
-    let victims = cause.affected.iter().map(|victim| victim.service.clone());
-    for (words, list) in [("It goes with", fields.collect()), ("It hurts", Vec::from_iter(victims))]
+    let affected = cause.affected.iter().map(|it| it.service.clone());
+    for (words, list) in
+        [("It goes with", fields.collect()), ("It affects", Vec::from_iter(affected))]
     {
         if !list.is_empty() {
             summary += &format!(" {words} {}.", list.join(", "));
         }
     }
+    summary.extend(cause.alternative.iter().map(|other| format!(" {}", other.summary)));
     AlertCause {
         service: one_line(&cause.service, CAUSE_BYTES_MAX),
         kind: needle_api::name_of(cause.kind),

@@ -12,7 +12,7 @@ use crate::language::condition_text;
 use crate::output::plain_text::{cell_text, one_line};
 use crate::output::table::{Cell, TableColumnSummary};
 use crate::response::ColumnRole;
-use crate::response::{Cause, CauseKind, Completeness, CompletenessState};
+use crate::response::{Cause, CauseKind, Completeness, CompletenessState, CulpritKind};
 
 /// Stands for an empty text.
 const EMPTY: &str = "\"\"";
@@ -152,13 +152,22 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Adds the causes of the rule's window.
+    /// Adds the causes of the rule's window. The oldest cause of a service has only that group.
     pub(super) fn add_causes(&mut self, causes: Vec<Cause>) {
-        let (rule, names) = (self.rule, label_names(self.rule, ["service"].into_iter()));
-        for cause in causes {
-            self.add(names.iter().zip([&cause.service.clone()]), |labels| Finding {
+        let rule = self.rule;
+        let names = label_names(rule, ["service", "kind", "operation"].into_iter());
+        let age = |at: usize| (causes[at].began, &causes[at].operation, at);
+        for (at, cause) in causes.iter().enumerate() {
+            let operation = cause.operation.clone().unwrap_or_default();
+            let groups = [cause.service.clone(), needle_api::name_of(cause.kind), operation];
+            let is_older =
+                |other: usize| causes[other].service == cause.service && age(other) < age(at);
+            // An alert keeps its labels when the older one has ended.
+            let is_known = self.known.contains(&self.labels(names.iter().zip(&groups)));
+            let count = if is_known || (0..causes.len()).any(is_older) { groups.len() } else { 1 };
+            self.add(names.iter().zip(&groups).take(count), |labels| Finding {
                 values: Labels::from([("requests".to_owned(), cause.requests.to_string())]),
-                records: records_of(&cause),
+                records: records_of(cause),
                 cause: Some(cause.clone()),
                 ..Finding::new(
                     rule,
@@ -170,15 +179,20 @@ impl<'a> Collector<'a> {
         }
     }
 
+    fn labels<'t>(&self, groups: impl Iterator<Item = (&'t String, &'t String)>) -> Labels {
+        // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
+        let groups = groups.filter(|(_, value)| !value.is_empty());
+        let mut labels = self.rule.labels();
+        labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
+        labels
+    }
+
     fn add<'t>(
         &mut self,
         groups: impl Iterator<Item = (&'t String, &'t String)>,
         finding: impl FnOnce(Labels) -> Finding,
     ) {
-        // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
-        let groups = groups.filter(|(_, value)| !value.is_empty());
-        let mut labels = self.rule.labels();
-        labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
+        let labels = self.labels(groups);
         if !self.seen.insert(fingerprint(&labels)) {
             return;
         }
@@ -240,14 +254,18 @@ pub(super) fn range_of(rule: &Rule, time: UnixNanos, length_min_ns: u64) -> Rang
     UnixNanos(end.0.saturating_sub(rule.window_ns.max(length_min_ns)))..end
 }
 
-/// The records of the guilty service in the example journeys. The query of a cause also selects its
-/// usual errors.
+/// The records of the culprit in the example journeys. The query of a cause also selects its usual
+/// errors.
 fn records_of(cause: &Cause) -> Option<String> {
     let journeys = cause.evidence.first().into_iter().flat_map(|first| &first.journeys);
     let ids = Vec::from_iter(journeys.map(|id| condition_text("id", id))).join(" OR ");
+    let has_records = cause.culprit.as_ref().is_none_or(|it| it.kind == CulpritKind::Service);
     match ids.is_empty() {
         true => Some(cause.query.clone()).filter(|query| !query.is_empty()),
-        false => Some(format!("{} ({ids})", condition_text("service", &cause.service))),
+        false if has_records => {
+            Some(format!("{} ({ids})", condition_text("service", &cause.service)))
+        }
+        false => Some(ids),
     }
 }
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 use needle_storage::model::UnixNanos;
 
 use super::rule::Rule;
+use crate::analysis::Diagnosis;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::output::human_duration::human_duration;
 use crate::output::table::Table;
-use crate::response::{AggregateRequest, WhyAnswer, WhyRequest};
+use crate::response::{AggregateRequest, WhyRequest};
 
 pub(super) async fn table(
     engine: &QueryEngine,
@@ -31,10 +32,10 @@ pub(super) async fn causes(
     query: Query,
     range: Range<UnixNanos>,
     timeout: Duration,
-) -> Result<WhyAnswer, QueryError> {
+) -> Result<Diagnosis, QueryError> {
     let (start, end) = (Some(range.start), Some(range.end));
     let request = WhyRequest { query, start, end, ..WhyRequest::default() };
-    within(timeout, engine.with_timeout(timeout).why(&rule.id.tenant, request)).await
+    within(timeout, engine.with_timeout(timeout).diagnose(&rule.id.tenant, request)).await
 }
 
 pub(super) async fn within<T>(

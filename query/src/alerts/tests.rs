@@ -199,6 +199,28 @@ fn a_cause_is_one_alert_and_comes_with_the_alerts_of_its_victims() {
 }
 
 #[test]
+fn two_faults_of_one_service_are_two_alerts_and_each_alert_has_the_cause_of_its_records() {
+    let faults = |it: &mut Fate| {
+        it.route = if it.lot < 0.4 { "POST /refund" } else { "POST /order" };
+        if it.minute > 110.0 && it.lot < 0.4 {
+            it.of("cart").status = Some(500);
+        } else if it.minute > 110.0 {
+            it.of("cart").own_ms += 9_000.0;
+        }
+    };
+    let store = TestStore::of_records(&shop::records(1, &|_| 10.0, &faults));
+    let kinds = |rule: Arc<Rule>| {
+        let mut state = RuleState::new(&rule);
+        step(&store, &rule, &mut state, at_minute(115.0));
+        let kinds = state.alerts.iter().map(|alert| alert.cause().unwrap().kind.clone());
+        Vec::from_iter(BTreeSet::from_iter(kinds))
+    };
+    assert_eq!(kinds(rule("", "why = true")), ["errors", "slow"]);
+    assert_eq!(kinds(rule("service:cart status:error", "")), ["errors"]);
+    assert_eq!(kinds(rule("service:cart duration>5s", "")), ["slow"]);
+}
+
+#[test]
 fn the_preview_equals_the_evaluations_one_by_one() {
     let mut random = Random::of(1, 0);
     let mut row = |_| error(random.below(600), ["till", "shelf"][random.below(2) as usize]);

@@ -1,19 +1,22 @@
 //! Reads what the records of requests say beyond their place in the tree: statements, errors,
-//! statuses, peers and instances.
+//! statuses, processes and customers.
 
-use std::fmt::Write as _;
+use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
 
 use needle_storage::model::conventions::{
-    DATABASE_SYSTEM, EXCEPTION_MESSAGE, EXCEPTION_TYPE, INSTANCE, PEER, STATUS, VERSION,
+    CUSTOMER, DATABASE_SYSTEM, EXCEPTION_MESSAGE, EXCEPTION_TYPE, HOST, INSTANCE, MACHINE, POD,
+    STATEMENT, STATUS, VERSION, ZONE,
 };
-use needle_storage::model::{ColumnValue, RecordsView, Signal, StatusCode, column};
+use needle_storage::model::labels::{LabelSource, LabelSourceReader};
+use needle_storage::model::{
+    ColumnValue, Record, RecordId, RecordsView, Signal, SpanId, SpanKind, StatusCode, Value, column,
+};
 
-use super::causes::{Failure, FailureKind, Name, Names};
+use super::causes::{Failure, FailureKind, Name, Names, Process};
 use crate::journey::first_error;
-use crate::stitch::peer_names::authority_of;
 
-pub(super) const COLUMNS: [&str; 9] = [
+pub(super) const COLUMNS: [&str; 12] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
@@ -23,44 +26,88 @@ pub(super) const COLUMNS: [&str; 9] = [
     column::STATUS_CODE,
     column::STATUS_MESSAGE,
     column::EVENTS,
+    column::KIND,
+    column::SPAN_ID,
+    column::LINKS,
 ];
 
-/// The attributes that are read, sorted, each with its role.
-static ROLES: LazyLock<Vec<(&str, Role)>> = LazyLock::new(|| {
-    // Only its correlation with a trouble makes a value count, so a bare `version` does no harm.
-    let instances = INSTANCE.keys().chain(VERSION.keys()).chain(["version"]);
-    let instances = instances.map(|key| (key, Role::Instance));
-    let peers = (0..).zip(PEER.keys().chain(DATABASE_SYSTEM.keys()));
-    let peers = peers.map(|(rank, key)| (key, Role::Peer(rank)));
-    let statuses = STATUS.keys().map(|key| (key, Role::Status));
-    let exceptions = EXCEPTION_TYPE.keys().chain(EXCEPTION_MESSAGE.keys());
-    let exceptions = exceptions.map(|key| (key, Role::Exception));
-    let mut roles: Vec<_> = instances.chain(peers).chain(statuses).chain(exceptions).collect();
-    roles.sort_unstable_by_key(|(key, _)| *key);
-    roles
-});
-pub(super) static ATTRIBUTES: LazyLock<Vec<&str>> =
-    LazyLock::new(|| ROLES.iter().map(|(key, _)| *key).collect());
+/// Request Timeout, Gateway Timeout (RFC 9110) and Too Many Requests (RFC 6585).
+const OVERLOAD_CODES: [u16; 3] = [408, 504, 429];
+/// What errors say about a wait that was too long, or about a limit.
+const OVERLOAD_WORDS: [&str; 6] =
+    ["timeout", "timed out", "deadline", "too many", "exhausted", "pool"];
 
-#[derive(Clone, Copy)]
+/// What an attribute says.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
     Instance,
-    /// With its rank.
-    Peer(u8),
+    Version,
+    Zone,
+    Machine,
+    Customer,
     Status,
-    Exception,
 }
 
-fn role_of(key: &str) -> Option<Role> {
-    ROLES.binary_search_by_key(&key, |(key, _)| key).ok().map(|at| ROLES[at].1)
+/// The name of each role before [`Role::Status`], with the rank of its key.
+type Ranked = [Option<(usize, Name)>; Role::Status as usize];
+
+/// The keys with a role, sorted, each with its rank.
+static ROLES: LazyLock<Vec<(&str, Role, usize)>> = LazyLock::new(|| {
+    let all: [(Role, Vec<&str>); 6] = [
+        // People know the name of a pod, and not the id of an instance.
+        (Role::Instance, POD.keys().chain(INSTANCE.keys().filter(|key| !POD.has(key))).collect()),
+        // Only its correlation with a fault makes a value count, so a bare `version` does no harm.
+        (Role::Version, VERSION.keys().chain(["version"]).collect()),
+        (Role::Zone, ZONE.keys().collect()),
+        (Role::Machine, MACHINE.keys().chain(HOST.keys()).collect()),
+        (Role::Customer, CUSTOMER.keys().collect()),
+        (Role::Status, STATUS.keys().collect()),
+    ];
+    let ranked =
+        |(role, keys): (Role, Vec<_>)| (0..).zip(keys).map(move |(rank, key)| (key, role, rank));
+    let mut roles = Vec::from_iter(all.into_iter().flat_map(ranked));
+    roles.sort_by_key(|(key, ..)| *key);
+    roles
+});
+pub(super) static ATTRIBUTES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let others = [EXCEPTION_TYPE, EXCEPTION_MESSAGE, DATABASE_SYSTEM, STATEMENT];
+    let mut keys = Vec::from_iter(
+        ROLES.iter().map(|(key, ..)| *key).chain(others.into_iter().flat_map(|it| it.keys())),
+    );
+    keys.sort_unstable();
+    keys.dedup();
+    keys
+});
+
+type Roles = &'static [(&'static str, Role, usize)];
+
+fn roles_of(key: &str) -> Roles {
+    let first = ROLES.partition_point(|(own, ..)| *own < key);
+    let count = ROLES[first..].iter().take_while(|(own, ..)| *own == key).count();
+    &ROLES[first..first + count]
+}
+
+/// Keeps the value of a key for each role in which it has the best rank.
+fn offer(ranked: &mut Ranked, roles: Roles, mut name: impl FnMut() -> Name) {
+    for (_, role, rank) in roles {
+        if let Some(known) = ranked.get_mut(*role as usize)
+            && known.is_none_or(|(best, _)| *rank < best)
+        {
+            *known = Some((*rank, name()));
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Details {
-    pub(super) instance: Name,
-    pub(super) peer: Name,
+    pub(super) process: Process,
+    pub(super) customer: Name,
     /// Of a log.
     pub(super) step: Name,
+    /// The pattern of the SQL of a span.
+    pub(super) statement: Name,
+    /// The id of a producer span, or the one that a consumer span links to.
+    pub(super) message: Option<SpanId>,
     /// By the status of a span or of a response.
     pub(super) failure: Option<Failure>,
     /// By the level of a log, or by an exception.
@@ -71,104 +118,148 @@ pub(super) struct Details {
 /// Reads the rows of one view.
 pub(super) struct DetailReader<'v, 'a> {
     view: &'v RecordsView<'a>,
+    new_errors: &'v HashSet<RecordId, ahash::RandomState>,
     /// The separate columns that matter.
-    columns: Vec<(usize, Role)>,
-    /// For each resource, its name if it names an instance or a version.
-    resources: Vec<Option<Name>>,
-    instance: String,
+    columns: Vec<(usize, Roles)>,
+    /// What each resource says.
+    resources: Vec<Option<Ranked>>,
+    sources: LabelSourceReader<'v, 'a>,
+    statements: HashMap<LabelSource<'a>, Name, ahash::RandomState>,
 }
 
 impl<'v, 'a> DetailReader<'v, 'a> {
-    pub(super) fn new(view: &'v RecordsView<'a>) -> DetailReader<'v, 'a> {
-        let columns = view.attribute_columns().iter().enumerate();
+    pub(super) fn new(
+        view: &'v RecordsView<'a>,
+        new_errors: &'v HashSet<RecordId, ahash::RandomState>,
+    ) -> DetailReader<'v, 'a> {
+        let columns = view.attribute_columns().iter().map(|column| roles_of(column.key));
         DetailReader {
             view,
-            columns: columns.filter_map(|(at, column)| Some((at, role_of(column.key)?))).collect(),
+            new_errors,
+            columns: columns.enumerate().filter(|(_, roles)| !roles.is_empty()).collect(),
             resources: vec![None; view.resource().map_or(0, |texts| texts.texts())],
-            instance: String::new(),
+            sources: LabelSourceReader::new(view),
+            statements: HashMap::default(),
         }
     }
 
     /// All but the step, which only logs with ids need.
     pub(super) fn read(&mut self, row: usize, is_match: bool, names: &mut Names) -> Details {
         let view = self.view;
-        let own = self
-            .columns
-            .iter()
-            .filter_map(|(at, role)| Some((*role, view.attribute_columns()[*at].get(row)?)));
-        let others =
-            view.other_attributes(row).filter_map(|(key, value)| Some((role_of(key)?, value)));
-        let (mut peer, mut status): (Option<(u8, ColumnValue<'_>)>, _) = (None, None);
-        self.instance.clear();
-        for (role, value) in own.chain(others) {
-            match role {
-                Role::Instance => _ = write!(self.instance, "{} ", value.text()),
-                Role::Peer(rank) if peer.as_ref().is_none_or(|(best, _)| rank < *best) => {
-                    peer = Some((rank, value));
-                }
-                Role::Status => {
-                    let code = value.text().parse::<u16>().ok();
-                    status = status.or(code.filter(|code| (400..600).contains(code)));
-                }
-                Role::Peer(_) | Role::Exception => {}
+        let mut ranked = self.resource(row, names);
+        let columns = self.columns.iter();
+        let own = columns
+            .filter_map(|(at, roles)| Some((*roles, view.attribute_columns()[*at].get(row)?)));
+        let others = view.other_attributes(row).map(|(key, value)| (roles_of(key), value));
+        let mut code = None;
+        for (roles, value) in own.chain(others) {
+            offer(&mut ranked, roles, || names.of(&value.text()));
+            if roles.iter().any(|(_, role, _)| *role == Role::Status) {
+                code = code.or(failed_status(value));
             }
         }
-        let peer = peer.filter(|_| view.signal == Signal::Spans).map(|(_, value)| value.text());
-        let peer = peer.map_or(Name::NONE, |peer| names.of(authority_of(&peer).unwrap_or(&peer)));
-        let instance = names.of(&self.instance).or(self.resource(row, names));
-        let (failure, error) = self.failures(row, is_match, status, names);
-        Details { instance, peer, failure, error, is_match, ..Details::default() }
+        let [instance, version, zone, machine, customer] =
+            ranked.map(|it| it.map_or(Name::NONE, |it| it.1));
+        let (failure, error) = self.failures(row, is_match, code, names);
+        Details {
+            process: Process { instance, version, zone, machine },
+            customer,
+            step: Name::NONE,
+            statement: self.statement(row, names),
+            message: self.message(row),
+            failure,
+            error,
+            is_match,
+        }
     }
 
-    fn resource(&mut self, row: usize, names: &mut Names) -> Name {
+    fn resource(&mut self, row: usize, names: &mut Names) -> Ranked {
         let Some((texts, code)) = self.view.resource().and_then(|it| Some((it, it.code(row)?)))
         else {
-            return Name::NONE;
+            return Ranked::default();
         };
         *self.resources[code].get_or_insert_with(|| {
-            let text = texts.values().value(code);
-            let is_instance = |key: &str| matches!(role_of(key), Some(Role::Instance));
-            if text.split('"').any(is_instance) { names.of(text) } else { Name::NONE }
+            let mut ranked = Ranked::default();
+            if let Ok(Value::Map(entries)) = Value::from_json(texts.values().value(code)) {
+                for (key, value) in &entries {
+                    offer(&mut ranked, roles_of(key), || names.of(&value.text()));
+                }
+            }
+            ranked
         })
     }
 
+    fn statement(&mut self, row: usize, names: &mut Names) -> Name {
+        if self.view.signal == Signal::Logs {
+            return Name::NONE;
+        }
+        let pattern =
+            |source: &LabelSource<'_>| names.of(&source.statement_pattern().unwrap_or_default());
+        *self.statements.entry(self.sources.get(row)).or_insert_with_key(pattern)
+    }
+
+    fn message(&self, row: usize) -> Option<SpanId> {
+        match self.view.kind(row)? {
+            SpanKind::PRODUCER => self.view.span_id(row),
+            SpanKind::CONSUMER if self.view.links_json(row).is_some() => {
+                match self.view.record(row) {
+                    Record::Span(span) => span.links.first()?.span_id,
+                    Record::Log(_) => None,
+                }
+            }
+            _ => None,
+        }
+    }
+
+    /// The failure by the status of a span or of a response, and the error that it reports beside.
     fn failures(
         &self,
         row: usize,
         is_match: bool,
-        status: Option<u16>,
+        code: Option<u16>,
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
-        let failure = |kind, statement| Failure {
-            statement,
-            kind,
-            record: (view.record_id(row), view.time(row)),
-            is_match,
+        let mut failure = |kind, text: Option<&str>| {
+            let lower = text.unwrap_or_default().to_lowercase();
+            let of_code =
+                code.filter(|_| kind != FailureKind::Logged).map(|code| format!("HTTP {code}"));
+            Failure {
+                statement: text
+                    .map_or(Name::NONE, |text| names.statement(text))
+                    .or(names.of(&of_code.unwrap_or_default())),
+                kind,
+                code,
+                is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code))
+                    || OVERLOAD_WORDS.iter().any(|word| lower.contains(word)),
+                is_fatal: false,
+                is_new: self.new_errors.contains(&view.record_id(row)),
+                record: (view.record_id(row), view.time(row)),
+                is_match,
+            }
         };
-        let of_text = |names: &mut Names| {
-            first_error::text(&view.record(row)).map_or(Name::NONE, |text| names.statement(&text))
+        let text =
+            || view.body(row).map(str::to_owned).or_else(|| first_error::text(&view.record(row)));
+        let of_code =
+            code.map(|code| if code < 500 { FailureKind::Rejected } else { FailureKind::Status });
+        let has_error = match view.signal {
+            Signal::Logs => view.severity(row).is_error(),
+            Signal::Spans => view.events_json(row).is_some_and(|it| it.contains("\"exception\"")),
         };
-        let by_code = status.map(|code| {
-            let kind = if code < 500 { FailureKind::Rejected } else { FailureKind::Status };
-            failure(kind, names.of(&format!("HTTP {code}")))
-        });
-        if view.signal == Signal::Logs {
-            let is_error = view.severity(row).is_error();
-            let statement = |names: &mut Names| match view.body(row) {
-                Some(body) => names.statement(body),
-                None => of_text(names),
-            };
-            return (by_code, is_error.then(|| failure(FailureKind::Logged, statement(names))));
-        }
-        let has_exception = view.events_json(row).is_some_and(|it| it.contains("\"exception\""));
         match view.status(row) {
-            Some(StatusCode::ERROR) if by_code.is_none_or(|it| it.kind == FailureKind::Status) => {
-                let statement = of_text(names).or(by_code.map_or(Name::NONE, |it| it.statement));
-                (Some(failure(FailureKind::Status, statement)), None)
+            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => {
+                (Some(failure(FailureKind::Status, text().as_deref())), None)
             }
             Some(StatusCode::OK) => (None, None),
-            _ => (by_code, has_exception.then(|| failure(FailureKind::Logged, of_text(names)))),
+            _ => {
+                let by_code = of_code.map(|kind| failure(kind, None));
+                (by_code, has_error.then(|| failure(FailureKind::Logged, text().as_deref())))
+            }
         }
     }
+}
+
+/// The status of an HTTP response that has failed or was refused.
+fn failed_status(value: ColumnValue<'_>) -> Option<u16> {
+    value.text().parse().ok().filter(|code| (400..600).contains(code))
 }

@@ -8,7 +8,7 @@ use needle_storage::model::{Record, RecordId};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, DerivedRow, ReadError, RecordSets};
 
-use super::causes::{Failure, Finding, Measure, Point, RecordKey, Suspect, Symptom, Timeline};
+use super::causes::{Culprit, Incident, Measure, Point, RecordKey, Symptom, Timeline};
 use super::scope::is_outcome_key;
 use crate::journey::bulk::BulkReader;
 use crate::response::CauseField;
@@ -22,21 +22,14 @@ const FIELDS_MAX: usize = 6;
 
 pub(super) type Examples = HashMap<RecordId, Record>;
 
-/// The error of a hurt request that a finding is about.
-pub(super) fn failure_of(timeline: &Timeline, finding: &Finding) -> Option<Failure> {
-    let Symptom::Errors { kind, statement } = finding.symptom else { return None };
-    let is_it = |it: &&Failure| statement.is_none_or(|own| (it.kind, it.statement) == (kind, own));
-    timeline.visit(finding.rise.hurt.last()?).failures.iter().find(is_it).copied()
-}
-
-/// The records of the errors of a suspect.
+/// The records of the errors of an incident.
 pub(super) fn examples(
     reader: &impl BulkReader,
     timeline: &Timeline,
-    suspect: &Suspect,
+    incident: &Incident,
     coverage: &mut Coverage,
 ) -> Result<Examples, ReadError> {
-    let failures = suspect.findings.iter().filter_map(|finding| failure_of(timeline, finding));
+    let failures = incident.findings.iter().filter_map(|finding| finding.failure(timeline));
     let row = |(record_id, time): RecordKey| DerivedRow { record_id, time, fields: Vec::new() };
     let rows: Vec<DerivedRow> = failures.map(|failure| row(failure.record)).collect();
     if rows.is_empty() {
@@ -47,40 +40,45 @@ pub(super) fn examples(
     Ok(found.records.into_iter().map(|record| (record.common().record_id, record)).collect())
 }
 
-/// The values that the hurt requests have far more often than others: in the record of the suspect,
+/// The values that the hurt requests have far more often than others: in the record of the culprit,
 /// or in the first record of the request, which often names the customer.
 pub(super) fn telling(
     reader: &impl BulkReader,
     timeline: &Timeline,
-    suspect: &Suspect,
+    incident: &Incident,
     coverage: &mut Coverage,
 ) -> Result<Vec<CauseField>, ReadError> {
-    let finding = &suspect.findings[0];
+    let finding = &incident.findings[0];
+    let service = match finding.blame.culprit {
+        Culprit::Service(service) => service,
+        _ => finding.service,
+    };
     let is_unanswered = finding.rise.hurt.iter().any(|point| timeline.visit(point).is_unanswered);
-    let visits = |point: &Point| &timeline.requests[point.request as usize].visits;
-    let of_suspect = |point: &Point| {
-        if let Symptom::Slow { measure: Measure::OutsideCall(name), .. } = finding.symptom {
-            // A release may have renamed the call.
-            let calls = timeline.visit(point).outside_calls.iter();
-            return calls.max_by_key(|it| (it.name == name, it.duration_ns)).map(|it| it.record);
+    let visits = |point: &Point| &timeline.request(point).visits;
+    let of_culprit = |point: &Point| {
+        let visit = timeline.visit(point);
+        if let Some(call) = timeline.call(point).filter(|_| visit.service == service) {
+            return Some(call.record);
         }
         // Only the caller has a record on both sides.
-        if is_unanswered {
-            return timeline.visit(point).call.map(|call| call.record);
+        let is_on_the_way =
+            matches!(finding.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
+        if is_unanswered || is_on_the_way && visit.service != service {
+            let of_proxy = || Some(timeline.caller(point)?.record);
+            return visit.call.map(|call| call.record).or_else(of_proxy);
         }
-        let others = visits(point).iter().filter(|visit| visit.service == suspect.service);
-        let own = Some(timeline.visit(point)).filter(|visit| visit.service == suspect.service);
-        own.into_iter().chain(others).next().map(|visit| visit.record)
+        let mut all = [visit].into_iter().chain(timeline.caller(point)).chain(visits(point));
+        all.find(|visit| visit.service == service).map(|visit| visit.record)
     };
     let of_entry =
-        |point: &Point| Some(visits(point)[0].record).filter(|it| Some(*it) != of_suspect(point));
+        |point: &Point| Some(visits(point)[0].record).filter(|it| Some(*it) != of_culprit(point));
     let mut fields: Vec<CauseField> = Vec::new();
     let is_compared: fn(&str) -> bool = |key| !is_outcome_key(key);
     // After a release, the spared requests of the same time have the new version too.
     for (record_of, others, is_compared) in [
-        (&of_suspect as &dyn Fn(&Point) -> Option<RecordKey>, &finding.spared, is_compared),
+        (&of_culprit as &dyn Fn(&Point) -> Option<RecordKey>, &finding.spared, is_compared),
         (&of_entry, &finding.spared, is_compared),
-        (&of_suspect, &finding.earlier, is_release_key),
+        (&of_culprit, &finding.earlier, is_release_key),
     ] {
         let sides = [&finding.rise.hurt, others];
         if sides.iter().any(|points| points.is_empty()) {

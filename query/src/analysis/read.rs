@@ -1,32 +1,39 @@
-//! Reads the requests of the periods: all of them, or those that begin in a sample of slices.
+//! Reads the requests of the periods. Of a large period it reads three kinds:
+//!
+//! - those that begin in a sample of slices
+//! - some of those that the counts have listed as failed or slow
+//! - usual ones of the same services, if the slices have too few
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
-use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
-use needle_storage::model::{RecordId, Signal, UnixNanos};
-use needle_storage::predicate::{DurationReader, IdKind, Predicate};
-use needle_storage::{ColumnScan, Coverage, ReadError};
+use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::predicate::{Comparison, Field, Predicate};
+use needle_storage::{Coverage, ReadError, Search};
 
-use super::causes::{Name, Names, Periods, Request, RequestNode, Timeline, Visit, visits};
-use super::details::{ATTRIBUTES, COLUMNS, DetailReader, Details};
-use super::slices::{Counter, Slicer};
-use crate::journey::bulk::{self, BulkJourney, BulkReader, Detail};
-use crate::response::Node;
-use crate::rollups::totals::HAS_DURATION;
-use crate::stitch::NodeRecords;
+use super::causes::{Periods, Request, Timeline};
+use super::counts::{Counter, Counts, Member, Risen, Strata};
+use super::requests::{Read, RequestReader};
+use super::slices::{RecordCounter, Slice, Slicer};
+use crate::journey::bulk::BulkReader;
+use crate::rollups::reader::Reader;
+use crate::services::requests::{of_services, served_by_spans, served_spans};
 
 /// The slices of the range, of the period before it, and of each older one.
-const SLICES: [u64; 3] = [30, 10, 2];
-/// Their shares of the budget.
-const BUDGET_PARTS: [u64; 3] = [1, 2, 12];
-/// Exporters send a span some seconds after its end, and log shippers may take longer.
-const ARRIVAL_NS: u64 = 30_000_000_000;
+const SLICES: [u64; 3] = [20, 8, 1];
+/// A period is read whole if it has at most this part of the budget.
+const WHOLE_PARTS: [u64; 3] = [1, 2, 12];
+/// Otherwise its slices have this part.
+const SLICED_PARTS: [u64; 3] = [8, 10, 60];
+/// The times of so many rises get slices of their own, and usual requests of their service.
+const RISES_WITH_SLICES: usize = 4;
+/// A service or an operation needs so many usual requests in a period.
+const USUAL_REQUESTS: usize = 24;
 /// What is assumed before a slice has shown it.
 const RECORDS_PER_MATCH: u64 = 16;
 
-/// The number of records that are read of the time range.
+/// The largest number of records of a time range that is read whole.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Budget(pub(crate) u64);
 
@@ -47,14 +54,12 @@ pub(super) struct Sample {
     pub(super) is_cut: bool,
 }
 
-type DetailsById = HashMap<RecordId, Details, ahash::RandomState>;
-
 struct Collector<'a, R> {
     source: &'a Source<'a, R>,
-    names: Names,
-    requests: Vec<Request>,
-    coverage: Coverage,
-    /// The records of all journeys so far, and the matches that have led to them.
+    reader: RequestReader<'a, R>,
+    strata: &'a Strata,
+    requests: Vec<Read>,
+    /// The records of all journeys of slices so far, and the matches that have led to them.
     records: u64,
     matches: u64,
 }
@@ -63,39 +68,53 @@ pub(super) fn sample(
     source: &Source<'_, impl BulkReader>,
     periods: Periods,
 ) -> Result<Sample, ReadError> {
-    let (names, requests, coverage) = Default::default();
-    let mut all = Collector { source, names, requests, coverage, records: 0, matches: 0 };
+    let Source { reader, predicate, budget, .. } = source;
+    let mut coverage = Coverage::default();
     let mut slicers = Vec::new();
     for (at, period) in [&periods.range].into_iter().chain(&periods.others).enumerate() {
-        let size = (SLICES[at.min(2)], source.budget.0 / BUDGET_PARTS[at.min(2)]);
-        slicers.push(Slicer::new(&mut all.counter(), period.clone(), size)?);
+        let at = at.min(2);
+        let records = RecordCounter { reader: *reader, coverage: &mut coverage }
+            .count(&Predicate::All, period)?;
+        slicers.push(match records <= budget.0 / WHOLE_PARTS[at] {
+            true => Slicer::whole(period.clone()),
+            false => Slicer::new(period.clone(), SLICES[at], budget.0 / SLICED_PARTS[at]),
+        });
     }
+    let is_sampled = slicers.iter().any(|slicer| !slicer.is_whole());
+    let counts = Counter { reader: *reader, predicate, periods: &periods, coverage: &mut coverage }
+        .count(is_sampled)?;
+    let strata = Strata::of(&counts, &periods, |period| {
+        slicers.iter().any(|it| it.is_whole() && it.period() == *period)
+    });
+    let rises = &counts.risen[..counts.risen.len().min(RISES_WITH_SLICES)];
+    rises.iter().for_each(|rise| slicers[0].divide_at(&rise.window));
+
+    let reader = RequestReader::new(source, &counts.new_errors, coverage);
+    let mut all =
+        Collector { source, reader, strata: &strata, requests: Vec::new(), records: 0, matches: 0 };
+    all.read_picks()?;
     // The periods take turns, so that each has a part of its slices at a deadline.
-    let turns = slicers.iter().flat_map(|slicer| (0..slicer.buckets).map(move |at| (at, slicer)));
-    let mut turns: Vec<(u64, &Slicer)> = turns.collect();
+    let turns = slicers.iter().flat_map(|slicer| (0..slicer.buckets()).map(move |at| (at, slicer)));
+    let mut turns = Vec::from_iter(turns);
     turns.sort_by_key(|(number, _)| number.reverse_bits());
-    let mut slices = Vec::new();
-    for (number, slicer) in turns.iter().take_while(|_| !(source.is_late)()) {
+    let mut unread = turns.len();
+    for (number, slicer) in turns.into_iter().take_while(|_| !(source.is_late)()) {
         let records_per_match = all.records_per_match();
-        let (slice, weight) =
-            slicer.slice(&mut all.counter(), *number, (&source.predicate, records_per_match))?;
-        all.read_journeys(&slice, weight)?;
-        all.read_logs_without_ids(&slice, weight)?;
-        slices.push(slice);
+        let slice =
+            slicer.slice(&mut all.reader.counter(), number, (predicate, records_per_match))?;
+        all.read_slice(&slice, slicer.is_whole())?;
+        unread -= 1;
     }
-    let (is_cut, coverage) = (slices.len() < turns.len(), all.coverage);
-    Ok(Sample {
-        timeline: Timeline::new(all.names, all.requests, periods, slices),
-        coverage,
-        is_cut,
-    })
+    for rise in rises.iter().filter(|_| unread == 0) {
+        let baseline = slicers.get(1).filter(|it| !it.is_whole()).map(Slicer::period);
+        let window = Some(rise.window.clone()).filter(|_| !slicers[0].is_whole());
+        baseline.iter().chain(&window).try_for_each(|period| all.read_usual(rise, period))?;
+    }
+    let (timeline, coverage) = all.finish(periods, &counts)?;
+    Ok(Sample { timeline, coverage, is_cut: unread > 0 })
 }
 
 impl<R: BulkReader> Collector<'_, R> {
-    fn counter(&mut self) -> Counter<'_, R> {
-        Counter { reader: self.source.reader, coverage: &mut self.coverage }
-    }
-
     fn records_per_match(&self) -> u64 {
         match self.source.predicate {
             Predicate::All => 1,
@@ -103,162 +122,150 @@ impl<R: BulkReader> Collector<'_, R> {
         }
     }
 
-    /// Adds the requests whose first match is in a slice. So a long one is not more likely.
-    fn read_journeys(&mut self, slice: &Range<UnixNanos>, weight: f32) -> Result<(), ReadError> {
-        let Source { reader, predicate, now, .. } = self.source;
-        let (start, end) = (Some(slice.start), Some(slice.end));
-        let mut seeds = Seeds { predicate: predicate.clone(), start, end };
-        if weight > 1.0 {
-            let (first, matches) = self.counter().first_matches(predicate, slice)?;
-            (seeds.predicate, self.matches) = (first, self.matches + matches);
+    /// The records of a request that are members of strata, of the first list only.
+    fn memberships<'s>(strata: &'s Strata, read: &Read) -> Vec<&'s Member> {
+        let mut all = Vec::from_iter(read.records.iter().filter_map(|id| strata.members.get(id)));
+        let first = all.iter().map(|member| member.list).min();
+        all.retain(|member| Some(member.list) == first);
+        all
+    }
+
+    /// Adds the requests that stand for the strata.
+    fn read_picks(&mut self) -> Result<(), ReadError> {
+        for mut read in self.reader.of_records(&self.strata.picks)? {
+            let members = Self::memberships(self.strata, &read);
+            let most =
+                members.into_iter().max_by_key(|member| (member.stands_for.len(), member.time));
+            if let Some(Member { stands_for, .. }) = most.filter(|it| !it.stands_for.is_empty()) {
+                read.request.time = stands_for[0].0;
+                read.request.weight = stands_for.len() as f32;
+                read.request.counted.clone_from(stands_for);
+                self.requests.push(read);
+            }
         }
-        let earliest =
-            if matches!(predicate, Predicate::All) { slice.start } else { UnixNanos::MIN };
-        let mut take = |mut journeys: Vec<BulkJourney>| {
-            let members = || journeys.iter().flat_map(|journey| &journey.members);
-            self.records += members().count() as u64;
-            self.matches += members().filter(|it| it.is_seed && weight <= 1.0).count() as u64;
-            journeys.retain(|it| it.members.iter().all(|member| member.time >= earliest));
-            let details = self.details(&journeys)?;
-            for journey in &journeys {
-                let is_match = |id| details.get(id).is_some_and(|details| details.is_match);
-                let matching = journey.members.iter().filter(|it| is_match(&it.record_id));
-                let time = matching.map(|member| member.time).min().filter(|it| slice.contains(it));
-                let request = time.and_then(|time| self.request(journey, time, &details));
-                self.requests.extend(request.map(|request| Request { weight, ..request }));
-            }
-            Ok::<(), ReadError>(())
-        };
-        let detail = (Detail::OwnTree(*now), &Predicate::All);
-        let coverage = bulk::journeys_from(*reader, (&seeds, earliest), detail, &mut take)?;
-        self.coverage.include(coverage);
         Ok(())
     }
 
-    fn details(&mut self, journeys: &[BulkJourney]) -> Result<DetailsById, ReadError> {
-        let members = journeys.iter().flat_map(|journey| &journey.members);
-        let among = Arc::new(members.map(|member| (member.record_id, member.time)).collect());
-        let (predicate, also) = (&Predicate::Among(among), &self.source.predicate);
-        let (columns, attributes) = (&COLUMNS, &ATTRIBUTES[..]);
-        let scan =
-            ColumnScan { predicate, start: None, end: None, columns, attributes, also: Some(also) };
-        let (mut found, names) = (DetailsById::default(), &mut self.names);
-        let coverage = self.source.reader.scan(&scan, &mut |view, rows| {
-            let (mut reader, matching) = (DetailReader::new(view), also.select(view, rows));
-            for row in rows {
-                let (is_match, row) = (matching.binary_search(row).is_ok(), *row as usize);
-                let step = view.body(row).map_or(Name::NONE, |body| names.step(body));
-                found.insert(
-                    view.record_id(row),
-                    Details { step, ..reader.read(row, is_match, names) },
-                );
+    /// Adds the requests whose first match is in a slice. So a long one is not more likely.
+    fn read_slice(&mut self, slice: &Slice, is_whole: bool) -> Result<(), ReadError> {
+        let predicate = &self.source.predicate;
+        let Range { start, end } = slice.time;
+        let mut seeds = Seeds { predicate: predicate.clone(), start: Some(start), end: Some(end) };
+        let mut all = self.reader.without_ids(&seeds)?;
+        let weight = slice.weight();
+        if weight > 1.0 {
+            let (first, matches) = self.reader.counter().first_matches(predicate, &slice.time)?;
+            seeds.predicate = first;
+            self.matches += matches;
+        }
+        let earliest = if matches!(predicate, Predicate::All) { start } else { UnixNanos::MIN };
+        let journeys = self.reader.journeys(&seeds, earliest)?;
+        self.records += journeys.iter().map(|read| read.records.len() as u64).sum::<u64>();
+        self.matches +=
+            journeys.iter().filter(|_| weight <= 1.0).map(|read| read.matches).sum::<u64>();
+        all.extend(journeys.into_iter().filter(|read| slice.time.contains(&read.request.time)));
+        for mut read in all {
+            let request = &mut read.request;
+            request.time = slice.stretched(request.time);
+            request.weight = weight;
+            match Self::memberships(self.strata, &read).first() {
+                // A pick stands for it.
+                Some(_) if !is_whole => continue,
+                Some(member) => read.request.counted = vec![(member.time, None)],
+                None => {}
             }
-        })?;
-        self.coverage.add_failures(coverage.failures);
-        Ok(found)
-    }
-
-    fn request(
-        &mut self,
-        journey: &BulkJourney,
-        time: UnixNanos,
-        details: &DetailsById,
-    ) -> Option<Request> {
-        let tree = journey.tree.as_ref()?;
-        let nodes = tree.journey.nodes.iter().zip(&tree.records);
-        let nodes: Vec<RequestNode> =
-            nodes.map(|node| request_node(node, time, details, &mut self.names)).collect();
-        Some(Request {
-            id: journey.id.as_str().into(),
-            time,
-            duration_ns: journey.extent.1.since(journey.extent.0),
-            weight: 1.0,
-            is_arriving: journey.extent.1.0.abs_diff(self.source.now.0) < ARRIVAL_NS,
-            visits: visits(&nodes),
-        })
-    }
-
-    /// Each of them counts as a request.
-    fn read_logs_without_ids(
-        &mut self,
-        slice: &Range<UnixNanos>,
-        weight: f32,
-    ) -> Result<(), ReadError> {
-        let no_id = Predicate::Not(Box::new(Predicate::HasId(IdKind::Any)));
-        let all = vec![Predicate::Signal(Signal::Logs), self.source.predicate.clone(), no_id];
-        let scan = ColumnScan {
-            predicate: &Predicate::And(all),
-            start: Some(slice.start),
-            end: Some(slice.end),
-            columns: &COLUMNS,
-            attributes: &ATTRIBUTES,
-            also: Some(&HAS_DURATION),
-        };
-        let (names, requests) = (&mut self.names, &mut self.requests);
-        let coverage = self.source.reader.scan(&scan, &mut |view, rows| {
-            let (mut reader, durations) = (DetailReader::new(view), DurationReader::new(view));
-            for row in rows.iter().map(|row| *row as usize) {
-                let Details { instance, failure, error, .. } = reader.read(row, true, names);
-                let (time, duration_ns) = (view.time(row), durations.get(row).unwrap_or(0));
-                let visit = Visit {
-                    service: names.of(view.service(row)),
-                    instance,
-                    record: (view.record_id(row), time),
-                    is_match: true,
-                    duration_ns,
-                    own_ns: duration_ns,
-                    failures: Vec::from_iter(error.or(failure)),
-                    ..Visit::default()
-                };
-                requests.push(Request {
-                    time,
-                    duration_ns,
-                    weight,
-                    visits: vec![visit],
-                    ..Request::default()
-                });
-            }
-        })?;
-        self.coverage.include(coverage);
+            self.requests.push(read);
+        }
         Ok(())
     }
-}
 
-/// Its times count from `zero`.
-fn request_node(
-    (node, records): (&Node, &NodeRecords),
-    zero: UnixNanos,
-    details: &DetailsById,
-    names: &mut Names,
-) -> RequestNode {
-    let of = |record_id| details.get(&record_id).copied().unwrap_or_default();
-    let corrected = |time: UnixNanos| time.since(zero).saturating_add(records.offset_ns);
-    let span = records.span_of(node).map(|record_id| (record_id, node.start));
-    let first_log = records.logs.first().map(|log| (log.record_id, log.time));
-    let record = span.or(first_log).unwrap_or_default();
-    let (own, start) = (of(record.0), corrected(node.start));
-    let logs = || records.logs.iter().map(|log| (log.time, of(log.record_id)));
-    let errors = logs().filter_map(|(_, log)| log.error);
-    let is_named = node.is_span || records.is_request;
-    let [name, step] = [&node.name, &node.label].map(|text| match is_named {
-        true => names.operation(text),
-        false => Name::NONE,
-    });
-    RequestNode {
-        depth: node.depth,
-        service: names.of(&node.service),
-        name,
-        step,
-        kind: node.kind,
-        time: start..start.saturating_add(node.duration_ns.max(0)),
-        is_missing: node.missing,
-        is_span: node.is_span,
-        record,
-        is_match: own.is_match,
-        instance: own.instance,
-        peer: own.peer,
-        failure: if node.is_span { own.failure } else { logs().find_map(|(_, log)| log.failure) },
-        logs: logs().map(|(time, log)| (corrected(time), log.step)).collect(),
-        logged_errors: errors.chain(own.error.filter(|_| node.is_span)).collect(),
+    /// Adds usual requests of the service or the operation of a rise, if a period has too few.
+    fn read_usual(&mut self, rise: &Risen, period: &Range<UnixNanos>) -> Result<(), ReadError> {
+        let service = self.reader.names.of(&rise.service);
+        let operation = rise.name.as_deref().filter(|name| !name.contains("<id>"));
+        let name = operation.map(|name| self.reader.names.of(name));
+        let is_of_rise = |request: &&Request| {
+            let mut visits = request.visits.iter().filter(|visit| visit.service == service);
+            period.contains(&request.time)
+                && visits.any(|it| name.is_none_or(|name| name == it.operation))
+        };
+        let known =
+            Vec::from_iter(self.requests.iter().map(|read| &read.request).filter(is_of_rise));
+        if known.iter().filter(|request| request.counted.is_empty()).count() >= USUAL_REQUESTS {
+            return Ok(());
+        }
+        let known_weight: f32 = known.iter().map(|request| request.weight).sum();
+        let has_spans =
+            known.iter().flat_map(|it| &it.visits).any(|it| it.service == service && it.is_span);
+        let mut tests = vec![
+            self.source.predicate.clone(),
+            of_services(&BTreeSet::from([rise.service.clone()])),
+        ];
+        tests.extend((has_spans || name.is_some()).then(|| served_spans(false)));
+        tests
+            .extend(operation.map(|name| Predicate::compare(Field::Name, Comparison::Equal, name)));
+        let predicate = Predicate::And(tests);
+        let count = self.reader.counter().count(&predicate, period)?;
+        let mut all = self.reader.of_records(&self.newest(predicate, period)?)?;
+        let ids: HashSet<RecordId> =
+            self.requests.iter().filter_map(|it| it.records.first().copied()).collect();
+        all.retain(|read| {
+            !ids.contains(&read.records[0]) && Self::memberships(self.strata, read).is_empty()
+        });
+        all.sort_by_key(|read| read.records[0]);
+        let weight = ((count as f32 - known_weight) / all.len() as f32).max(1.0);
+        let step_ns = period.end.since(period.start) / all.len().max(1) as i64;
+        for (at, mut read) in (0..).zip(all) {
+            read.request.time = period.start.saturating_add_signed(at * step_ns + step_ns / 2);
+            read.request.weight = weight;
+            self.requests.push(read);
+        }
+        Ok(())
+    }
+
+    fn newest(
+        &self,
+        predicate: Predicate,
+        period: &Range<UnixNanos>,
+    ) -> Result<Vec<(RecordId, UnixNanos)>, ReadError> {
+        let reader = self.source.reader;
+        let search = Search {
+            predicate,
+            start: Some(period.start),
+            end: Some(period.end),
+            ascending: false,
+            after: None,
+            limit: USUAL_REQUESTS,
+        };
+        let found = reader.snapshot().search(&search, &|| reader.is_cancelled())?;
+        Ok(found.records.iter().map(|it| (it.common().record_id, it.common().time)).collect())
+    }
+
+    /// Tells the requests from the background journeys, as the list of journeys does.
+    fn finish(self, periods: Periods, counts: &Counts) -> Result<(Timeline, Coverage), ReadError> {
+        let Collector { source, reader, requests, .. } = self;
+        let unserved = requests.iter().filter_map(|read| read.unserved.as_ref());
+        let names =
+            BTreeSet::from_iter(unserved.filter(|it| it.may_be_request).map(|it| &*it.service));
+        let mut with_spans = BTreeSet::from_iter(names.into_iter().map(str::to_owned));
+        if !with_spans.is_empty() {
+            let cancelled = || source.reader.is_cancelled();
+            let start =
+                periods.others.iter().take(1).chain([&periods.range]).map(|it| it.start).min();
+            let times = (start, Some(periods.range.end));
+            with_spans = served_by_spans(
+                &Reader::new(source.reader.snapshot(), &cancelled, times),
+                &with_spans,
+            )?;
+        }
+        let requests = requests.into_iter().map(|Read { request, unserved, .. }| {
+            let is_background =
+                unserved.is_some_and(|it| it.is_background(with_spans.contains(&*it.service)));
+            Request { is_background, ..request }
+        });
+        let mut timeline = Timeline::new(reader.names, requests.collect(), periods);
+        timeline.counted_from = counts.from;
+        timeline.single_errors = counts.single_errors;
+        Ok((timeline, reader.coverage))
     }
 }

@@ -1,75 +1,161 @@
-//! Words findings, causes and verdicts. Sentences have no times of day, so they fit any time zone.
+//! Words findings and causes. Sentences have no times of day, so they fit any time zone.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use needle_storage::model::Record;
 use needle_storage::short_message;
 
 use super::causes::{
-    Comparison, FailureKind, Finding, Measure, Name, REQUESTS_MIN, Step, Suspect, Symptom, Timeline,
+    Blame, Culprit, FailureKind, Finding, Incident, Measure, Name, Step, Symptom, Timeline,
 };
 use crate::journey::first_error;
 use crate::output::human_duration::human_duration;
-use crate::response::{CauseKind, Verdict, WhyAnswer};
+use crate::response::CauseKind;
 
 /// A sentence quotes so many characters of a message.
 const QUOTED_CHARS_MAX: usize = 160;
-/// With fewer requests, only large changes show.
-const FEW_REQUESTS: u64 = 100;
-const RARE_ERRORS_MAX: usize = 3;
-/// A service that always fails so often gets a note.
-const LASTING_ERRORS_MIN: f64 = 0.2;
 
-pub(super) const NEW_QUERY: &str = "the query matches nothing before the time range, so its first \
-    requests may have the trouble too: ask without it, or with service:NAME";
-
+/// The summary of a cause. `first` is the sentence of its first finding.
 pub(super) fn cause(
     timeline: &Timeline,
-    suspect: &Suspect,
+    incident: &Incident,
     kind: CauseKind,
     first: &str,
 ) -> String {
-    let service = service_name(timeline, suspect.service);
+    let finding = &incident.findings[0];
+    let sentences = [
+        lead(timeline, incident, kind),
+        Some(first.to_owned()),
+        finding.rise.recurs.then(|| "It comes in bursts.".to_owned()),
+    ];
+    Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+}
+
+/// Names the culprit, unless the sentence of the first finding does.
+fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<String> {
+    let first = &incident.findings[0];
+    let culprit = first.blame.culprit;
+    let name = culprit_name(timeline, &first.blame);
+    let is_narrowed = first.blame.version.or(first.blame.instance).is_some();
     let is_silent = |it: &&Finding| matches!(it.symptom, Symptom::Silent { .. });
-    let silent = suspect.findings.iter().filter(is_silent).count();
-    match suspect.findings[0].symptom {
-        Symptom::Silent { .. } if silent > 1 => {
-            format!("{silent} services have fallen silent at the same time. {first}")
+    let silent = incident.findings.iter().filter(is_silent).count();
+    let is_error = kind == CauseKind::Errors;
+    let users = HashSet::<Name>::from_iter(incident.own().map(|finding| finding.service)).len();
+    let for_users = if users > 1 { format!(" for {users} services") } else { String::new() };
+    let is_of_own_service = culprit == Culprit::Service(first.service);
+    let what = match (culprit, first.symptom, first.blame.load) {
+        (_, Symptom::Silent { .. }, _) if silent > 1 => {
+            return Some(format!("{silent} services have fallen silent at the same time."));
         }
-        Symptom::Slow { measure: Measure::Gap(caller), .. } if caller == suspect.service => {
-            let what = if kind == CauseKind::Network { "has slow connections" } else { "is slow" };
-            format!("{service} {what}. {first}")
+        (_, Symptom::Surge { .. }, _) if is_of_own_service => return None,
+        (.., Some(factor)) if factor.is_finite() => {
+            format!("sends {factor:.0} times its usual load")
         }
-        Symptom::MissingStep { after_callee, .. }
-            if suspect.findings[0].service != suspect.service =>
+        (.., Some(_)) => "sends a load that the baseline lacks".to_owned(),
+        _ if is_of_own_service && is_narrowed => "is at fault".to_owned(),
+        _ if is_of_own_service => return None,
+        (_, Symptom::MissingStep { after_callee, .. }, _)
+            if culprit == Culprit::Service(after_callee) =>
         {
-            let what = if after_callee == suspect.service {
-                "gives wrong answers"
-            } else {
-                "does not answer"
-            };
-            format!("{service} probably {what}. {first}")
+            "probably gives wrong answers".to_owned()
         }
-        _ if suspect.findings[0].rise.recurs => format!("{first} It comes in bursts."),
-        _ => first.to_owned(),
+        (_, Symptom::MissingStep { .. }, _) => "probably does not answer".to_owned(),
+        (Culprit::Service(_), Symptom::Errors { kind: FailureKind::OfCaller, .. }, _) => {
+            "cannot complete its calls".to_owned()
+        }
+        (Culprit::Service(_), ..) if is_error => "sends requests that fail".to_owned(),
+        (Culprit::Customer(_), ..) if is_error => format!("has failing requests{for_users}"),
+        (Culprit::Customer(_), ..) => format!("has slow requests{for_users}"),
+        _ if is_error => format!("fails{for_users}"),
+        _ if kind == CauseKind::Network => "has slow connections".to_owned(),
+        _ => format!("is slow{for_users}"),
+    };
+    Some(format!("{name} {what}."))
+}
+
+/// The name of a culprit at the start of a sentence.
+fn culprit_name(timeline: &Timeline, blame: &Blame) -> String {
+    let text = |name| timeline.names.text(name);
+    match blame.culprit {
+        Culprit::Service(name) if blame.version.is_some() => {
+            format!("The version {} of {}", text(blame.version), text(name))
+        }
+        Culprit::Service(name) if blame.instance.is_some() => {
+            format!("The instance {} of {}", text(blame.instance), text(name))
+        }
+        Culprit::Service(name) => service_name(timeline, name).to_owned(),
+        Culprit::Target(name) | Culprit::Broker(name) => text(name).to_owned(),
+        Culprit::Zone(name) => format!("The zone {}", text(name)),
+        Culprit::Machine(name) => format!("The machine {}", text(name)),
+        Culprit::Customer(name) => format!("The customer {}", text(name)),
+    }
+}
+
+/// Says what would tell the culprit of a finding from its rival.
+pub(super) fn alternative(timeline: &Timeline, finding: &Finding, rival: Culprit) -> String {
+    let culprit = finding.blame.culprit;
+    let [own, other] = [culprit, rival].map(|it| timeline.names.text(it.name()));
+    // The service that sends the requests of the finding.
+    let point = finding.rise.hurt.last();
+    let caller = point.and_then(|it| {
+        if it.call.is_some() { Some(timeline.visit(it)) } else { timeline.caller(it) }
+    });
+    let caller = caller.map(|caller| Culprit::Service(caller.service));
+    match (culprit, rival) {
+        _ if finding.blame.load.is_some() => {
+            format!("If the incident goes on with the usual load from {own}, the cause is {other}.")
+        }
+        _ if matches!(finding.symptom, Symptom::MissingStep { .. }) => {
+            format!(
+                "Look at an example: the response before the missing step tells {own} from {other}."
+            )
+        }
+        (Culprit::Zone(_) | Culprit::Machine(_), _) => {
+            format!("If {other} has the same fault outside of {own}, the cause is {other}.")
+        }
+        (_, Culprit::Zone(_) | Culprit::Machine(_)) => {
+            format!("If {own} works well outside of {other}, the cause is {other}.")
+        }
+        (Culprit::Customer(_), _) => {
+            format!("If other customers have it too, the cause is {other}.")
+        }
+        (_, Culprit::Customer(_)) => {
+            format!("If only the requests of {other} have it, the cause is {other}.")
+        }
+        _ if matches!(finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. }) => {
+            format!(
+                "Another consumer of the same queue tells {own} from {other}: it waits too if the queue is slow."
+            )
+        }
+        _ if Some(culprit) == caller => {
+            format!(
+                "If the same call from another service or version has it too, the cause is {other}."
+            )
+        }
+        _ => format!(
+            "If the same call to {own} works well from another service, the cause is {other}."
+        ),
     }
 }
 
 /// `example` is a record with the error of the finding.
 pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&Record>) -> String {
-    let (name, rise) = (|name| service_name(timeline, name), &finding.rise);
+    let name = |name| service_name(timeline, name);
+    let rise = &finding.rise;
     let service = name(finding.service);
-    let has_ids =
-        rise.hurt.first().is_none_or(|it| timeline.requests[it.request as usize].has_id());
-    let unit = unit(timeline, finding, has_ids);
-    let (share, usual_share) = (percent(rise.during.value()), percent(rise.usual.value()));
-    let shares = match rise.is_by_time {
-        true => format!("{} times (in the baseline {} times)", rise.during.marks, rise.usual.marks),
-        false => format!("in {share} of {unit} (usually {usual_share})"),
+    let unit = unit(timeline, finding);
+    let share = percent(rise.during.value());
+    let usual_share = percent(rise.usual.value());
+    let count = rise.during.marks.round();
+    let shares = match (finding.is_rare, rise.is_by_time) {
+        (true, _) if count == 1.0 => "for the first time".to_owned(),
+        (true, _) => format!("{count} times, and never in the baseline"),
+        (_, true) => format!("{count} times (in the baseline {} times)", rise.usual.marks.round()),
+        _ => format!("in {share} of {unit} (usually {usual_share})"),
     };
     match finding.symptom {
-        Symptom::Slow { measure, usual, now } => {
-            format!("{}, in {share} of {unit}.", slow(timeline, finding, measure, (now, usual)))
+        Symptom::Slow { measure, usual, now, .. } => {
+            format!("{}, in {share} of {unit}.", slow(timeline, finding, measure, [now, usual]))
         }
         Symptom::Errors { kind, statement } => {
             let statement = statement.map(|it| timeline.names.text(it));
@@ -80,12 +166,7 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             });
             let lead = if statement.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));
-            match kind {
-                FailureKind::OfCaller => format!("Calls to {service} fail {shares}{message}"),
-                FailureKind::Logged => format!("{service} reports an error {shares}{message}"),
-                FailureKind::Rejected => format!("{service} refuses the client {shares}{message}"),
-                FailureKind::Status => format!("{service} fails {shares}{message}"),
-            }
+            format!("{} {shares}{message}", fails(timeline, finding, kind))
         }
         Symptom::Unanswered => {
             format!(
@@ -118,10 +199,38 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
     }
 }
 
-fn unit(timeline: &Timeline, finding: &Finding, has_ids: bool) -> String {
+/// The subject and the verb of the sentence of an error.
+fn fails(timeline: &Timeline, finding: &Finding, kind: FailureKind) -> String {
+    let service = service_name(timeline, finding.service);
+    let verb = if kind == FailureKind::Rejected { "are refused" } else { "fail" };
+    if let Some(call) = finding.rise.hurt.last().and_then(|point| timeline.call(point)) {
+        return match timeline.names.text(call.target) {
+            "" => {
+                format!("The calls {} of {service} {verb}", quoted(timeline.names.text(call.name)))
+            }
+            target => format!("Calls from {service} to {target} {verb}"),
+        };
+    }
+    match kind {
+        FailureKind::OfCaller => format!("Calls to {service} fail"),
+        FailureKind::Logged => format!("{service} reports an error"),
+        FailureKind::Rejected => format!("{service} refuses the client"),
+        FailureKind::Status => format!("{service} fails"),
+    }
+}
+
+/// What the share of a finding is of.
+fn unit(timeline: &Timeline, finding: &Finding) -> String {
+    let point = finding.rise.hurt.last();
+    let request = point.map(|point| timeline.request(point));
+    let noun = if request.is_some_and(|it| it.is_background) { "runs" } else { "requests" };
     match timeline.names.text(finding.operation) {
-        _ if !has_ids => "its logs".to_owned(),
-        "" => "its requests".to_owned(),
+        _ if request.is_some_and(|request| !request.has_id()) => "its logs".to_owned(),
+        _ if point.is_some_and(|point| point.call.is_some()) => {
+            format!("the {noun} that make them")
+        }
+        "" => format!("its {noun}"),
+        operation if noun == "runs" => format!("the runs of {}", quoted(operation)),
         operation => format!("the requests to {}", quoted(operation)),
     }
 }
@@ -130,19 +239,20 @@ fn slow(
     timeline: &Timeline,
     finding: &Finding,
     measure: Measure,
-    (now, usual): (i64, i64),
+    [now, usual]: [i64; 2],
 ) -> String {
     let name = |name| service_name(timeline, name);
+    let text = |name| timeline.names.text(name);
     let service = name(finding.service);
     let times = format!("{} instead of {}", human_duration(now), human_duration(usual));
+    let added = || finding.added_call(timeline).map(|call| quoted(text(call.label)));
     match measure {
-        Measure::OwnTime => format!("{service} is slow: its own work takes {times}"),
         Measure::Stated => format!("{service} is slow: it logs a duration of {times}"),
         Measure::OutsideCall(call) => {
-            format!(
-                "{service} is slow: its call {} takes {times}",
-                quoted(timeline.names.text(call))
-            )
+            let to =
+                Some(text(call.target)).filter(|it| !it.is_empty()).map(|it| format!(" to {it}"));
+            let label = quoted(text(call.label));
+            format!("The calls {label} from {service}{} take {times}", to.unwrap_or_default())
         }
         Measure::Gap(caller) if timeline.visit(&finding.rise.hurt[0]).operation.is_some() => {
             format!("Calls from {} to {service} spend {times} on the way", name(caller))
@@ -150,116 +260,34 @@ fn slow(
         Measure::Gap(caller) => {
             format!("{service} is slow: beside its logs, calls from {} take {times}", name(caller))
         }
-        Measure::Queue(sender) => {
-            format!("Messages from {} wait {times} for {service}", name(sender))
+        Measure::Queue(queue) => {
+            let place = Some(text(queue)).filter(|it| !it.is_empty()).map(|it| format!(" in {it}"));
+            format!("Messages{} wait {times} for {service}", place.unwrap_or_default())
         }
-        Measure::Calls => format!("{service} makes {now} calls instead of {usual}"),
+        Measure::Calls => {
+            let most = added().map(|label| format!(", mostly {label}"));
+            format!("{service} makes {now} calls instead of {usual}{}", most.unwrap_or_default())
+        }
+        Measure::Waits => {
+            let most = added().map_or("more calls".to_owned(), |label| format!("its call {label}"));
+            format!("{service} waits longer, mostly for {most}: its calls add up to {times}")
+        }
+        _ => format!("{service} is slow: its own work takes {times}"),
     }
 }
 
-/// `unit` is what was counted.
-pub(super) fn verdict(answer: &WhyAnswer, unit: &str) -> String {
-    let WhyAnswer { requests, baseline_requests, .. } = *answer;
-    match (answer.verdict, answer.causes.len()) {
-        (Verdict::Causes, 1) => "1 cause was found.".to_owned(),
-        (Verdict::Causes, count) => format!("{count} causes were found."),
-        (Verdict::Quiet, _) if requests.min(baseline_requests) < FEW_REQUESTS => format!(
-            "No cause was found, but only large changes show in {requests} {unit} and \
-             {baseline_requests} of the baseline."
-        ),
-        (Verdict::Quiet, _) => {
-            format!("No cause was found: {unit} are as they were in the baseline.")
-        }
-        (Verdict::TooLittleData, _) if baseline_requests > 0 || requests == 0 => {
-            format!("Too little data to judge: the time range has {requests} {unit}.")
-        }
-        (Verdict::TooLittleData | Verdict::Unknown, _) => {
-            format!("Too little data to judge: {requests} {unit} have no baseline to compare with.")
-        }
-    }
-}
-
-pub(super) fn sample(answer: &WhyAnswer) -> Option<String> {
-    let WhyAnswer { requests, requests_total, .. } = *answer;
-    (requests_total > requests).then(|| {
-        format!(
-            "a sample of {requests} of about {requests_total} requests was read, so counts and times \
-             are estimates: a shorter time range or a query such as service:NAME shows rarer faults"
-        )
-    })
-}
-
-pub(super) fn sample_of_baseline(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
-    let is_sampled = |request| timeline.requests[request as usize].weight > 1.0;
-    comparison.baseline.clone().any(is_sampled).then(|| {
-        "a sample of the baseline was read, which may lack a service with few requests: \
-         service:NAME shows its faults"
-            .to_owned()
-    })
-}
-
-/// Names the services that fail often. They are no cause, because they do so in the baseline too.
-pub(super) fn lasting_errors(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
-    let [judged, baseline] = [&comparison.judged, &comparison.baseline].map(|requests| {
-        let mut counts: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
-        for visit in requests.clone().flat_map(|at| &timeline.requests[at as usize].visits) {
-            let (failed, all) = counts.entry(service_name(timeline, visit.service)).or_default();
-            *failed += f64::from(visit.failures.iter().any(|it| it.kind != FailureKind::Rejected));
-            *all += 1.0;
-        }
-        counts.retain(|_, (_, all)| *all >= f64::from(REQUESTS_MIN));
-        BTreeMap::from_iter(counts.into_iter().map(|(name, (failed, all))| (name, failed / all)))
-    });
-    let named = judged.iter().filter_map(|(name, now)| {
-        let usual = baseline.get(name).filter(|_| *now >= LASTING_ERRORS_MIN)?;
-        Some(format!("{name} in {} of its requests (baseline {})", percent(*now), percent(*usual)))
-    });
-    let named = Vec::from_iter(named).join(", ");
-    (!named.is_empty()).then(|| format!("errors that the baseline has too are no cause: {named}"))
-}
-
-/// Names the first errors that the baseline lacks. They are too rare for a cause.
-pub(super) fn rare_errors(timeline: &Timeline, comparison: &Comparison) -> Option<String> {
-    let errors = |requests: &std::ops::Range<u32>| {
-        let visits = timeline.requests[requests.start as usize..requests.end as usize]
-            .iter()
-            .flat_map(|it| &it.visits);
-        visits.flat_map(|visit| {
-            let failures = visit.failures.iter().filter(|it| it.kind != FailureKind::Rejected);
-            failures.map(|failure| (visit.service, failure.statement))
-        })
-    };
-    let known: HashSet<(Name, Name)> = errors(&comparison.baseline).collect();
-    let mut new: BTreeMap<(Name, Name), (usize, u64)> = BTreeMap::new();
-    for (at, error) in errors(&comparison.judged).filter(|it| !known.contains(it)).enumerate() {
-        new.entry(error).or_insert((at, 0)).1 += 1;
-    }
-    let mut new = Vec::from_iter(new);
-    new.sort_unstable_by_key(|(_, (first, _))| *first);
-    let named = new.iter().take(RARE_ERRORS_MAX).map(|((service, statement), (_, count))| {
-        let statement = Some(timeline.names.text(*statement)).filter(|it| !it.is_empty());
-        let statement = statement.map_or("without a message".to_owned(), quoted);
-        format!("{} {statement} ({count}×)", service_name(timeline, *service))
-    });
-    let more = new.len().checked_sub(RARE_ERRORS_MAX).filter(|more| *more > 0);
-    let all: Vec<String> = named.chain(more.map(|more| format!("and {more} more"))).collect();
-    (!all.is_empty()).then(|| {
-        format!("new errors that are too rare for a cause, the earliest first: {}", all.join(", "))
-    })
-}
-
-fn service_name(timeline: &Timeline, service: Name) -> &str {
+pub(super) fn service_name(timeline: &Timeline, service: Name) -> &str {
     if service.is_some() { timeline.names.text(service) } else { "A service without a name" }
 }
 
 /// The beginning of the first line of a text, in quotes.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
     let cut: String = line.chars().take(QUOTED_CHARS_MAX).collect();
     format!("\"{cut}{}\"", if cut.len() < text.trim().len() { "…" } else { "" })
 }
 
-fn percent(share: f64) -> String {
+pub(super) fn percent(share: f64) -> String {
     let digits = match 100.0 * share {
         0.0 => 0,
         ..0.1 => 2,

@@ -6,7 +6,7 @@ use needle_storage::{Coverage, ReadError};
 
 use super::causes::{Finding, Symptom, Timeline};
 use super::read::Source;
-use super::slices::Counter;
+use super::slices::RecordCounter;
 use crate::journey::bulk::BulkReader;
 
 /// The finding, unless it is a silence that the store refutes.
@@ -20,16 +20,13 @@ pub(super) fn checked(
     // The ends of a silence are uncertain, so only its middle half counts.
     let began = timeline.time(finding.rise.began);
     let [from, to] = [1, 3].map(|quarters| began.saturating_add_signed(for_ns / 4 * quarters));
-    let is_read = timeline.read_ns(to) - timeline.read_ns(from) >= to.since(from);
-    if is_read && matches!(source.predicate, Predicate::All) {
-        return Ok(Some(finding));
-    }
     let name = Literal::of(timeline.names.text(finding.service));
     let own = Predicate::Field {
         field: Field::Service,
         test: FieldTest::Compare(Comparison::Equal, name),
     };
-    let (mut counter, middle) = (Counter { reader: source.reader, coverage }, from.0..to.0);
+    let mut counter = RecordCounter { reader: source.reader, coverage };
+    let middle = from..to;
     let is_selected = finding.spared.iter().any(|point| timeline.visit(point).is_match);
     if counter.count(&own, &middle)? == 0 {
         // Of services that fall silent together, the one that the query asks about comes first.

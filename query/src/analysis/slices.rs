@@ -14,8 +14,6 @@ use crate::journey::bulk::BulkReader;
 const SECOND_NS: u64 = 1_000_000_000;
 /// Testing a record costs one of so many parts of stitching it.
 const TESTED_PER_STITCHED: u64 = 64;
-/// A record of a slice costs so many of a whole period, because its ids are looked up.
-const SLICED_COST: u64 = 3;
 /// An id is looked for in the time of so many slices before its own.
 const SLICES_BEFORE: i64 = 12;
 const LOOK_BACK_MAX_NS: i64 = 10_000_000_000;
@@ -26,25 +24,47 @@ const GOLDEN: f64 = 0.618_033_988_749_895;
 /// Divides a period into buckets, and takes one slice of each.
 #[derive(Debug)]
 pub(super) struct Slicer {
-    period: Range<UnixNanos>,
-    pub(super) buckets: u64,
-    /// For one slice.
-    records_max: u64,
+    /// The start of each bucket, and the end of the last.
+    borders: Vec<UnixNanos>,
+    /// For one slice. None if the period is read whole.
+    records_max: Option<u64>,
+}
+
+/// A time whose requests stand for those of its bucket.
+pub(super) struct Slice {
+    pub(super) time: Range<UnixNanos>,
+    bucket: Range<UnixNanos>,
+}
+
+impl Slice {
+    /// How many times as long its bucket is.
+    pub(super) fn weight(&self) -> f32 {
+        let length = |time: &Range<UnixNanos>| time.end.since(time.start).max(1) as f32;
+        length(&self.bucket) / length(&self.time)
+    }
+
+    /// The time that has the same place in the bucket as one has in the slice. With such times, the
+    /// requests of all slices are spread as evenly as those of the period.
+    pub(super) fn stretched(&self, time: UnixNanos) -> UnixNanos {
+        let Range { start, end } = self.time;
+        let bucket_ns = self.bucket.end.0 - self.bucket.start.0;
+        UnixNanos(self.bucket.start.0 + share(bucket_ns, time.0 - start.0, end.0 - start.0))
+    }
 }
 
 /// Reads what a slice has, without stitching it.
-pub(super) struct Counter<'a, R> {
+pub(super) struct RecordCounter<'a, R> {
     pub(super) reader: &'a R,
     pub(super) coverage: &'a mut Coverage,
 }
 
-impl<R: BulkReader> Counter<'_, R> {
+impl<R: BulkReader> RecordCounter<'_, R> {
     pub(super) fn count(
         &mut self,
         predicate: &Predicate,
-        time: &Range<u64>,
+        time: &Range<UnixNanos>,
     ) -> Result<u64, ReadError> {
-        let (start, end) = (Some(UnixNanos(time.start)), Some(UnixNanos(time.end)));
+        let (start, end) = (Some(time.start), Some(time.end));
         let cancelled = || self.reader.is_cancelled();
         let (count, coverage) = self.reader.snapshot().count(predicate, start, end, &cancelled)?;
         self.coverage.add_failures(coverage.failures);
@@ -89,42 +109,64 @@ impl<R: BulkReader> Counter<'_, R> {
 }
 
 impl Slicer {
-    /// A period with at most `records_max` records is one slice.
-    pub(super) fn new(
-        counter: &mut Counter<'_, impl BulkReader>,
-        period: Range<UnixNanos>,
-        (buckets, records_max): (u64, u64),
-    ) -> Result<Slicer, ReadError> {
-        let records = counter.count(&Predicate::All, &(period.start.0..period.end.0))?;
-        let buckets = if records <= records_max { 1 } else { buckets };
-        Ok(Slicer { period, buckets, records_max: (records_max / SLICED_COST / buckets).max(1) })
+    pub(super) fn whole(period: Range<UnixNanos>) -> Slicer {
+        Slicer { borders: vec![period.start, period.end], records_max: None }
     }
 
-    /// The slice of a bucket, and how many times as long the bucket is. The journey of a match has
-    /// about `records_per_match` records.
+    /// So many slices, with about `records` together.
+    pub(super) fn new(period: Range<UnixNanos>, buckets: u64, records: u64) -> Slicer {
+        let length = period.end.0 - period.start.0;
+        let border = |number| UnixNanos(period.start.0 + share(length, number, buckets));
+        let mut borders = Vec::from_iter((0..=buckets).map(border));
+        borders.dedup();
+        Slicer { borders, records_max: Some((records / buckets).max(1)) }
+    }
+
+    pub(super) fn is_whole(&self) -> bool {
+        self.records_max.is_none()
+    }
+
+    pub(super) fn period(&self) -> Range<UnixNanos> {
+        self.borders[0]..self.borders[self.buckets()]
+    }
+
+    pub(super) fn buckets(&self) -> usize {
+        self.borders.len() - 1
+    }
+
+    /// Lets buckets begin and end with a time of the period, so that no slice from outside stands
+    /// for it. A border within a second of another one adds nothing.
+    pub(super) fn divide_at(&mut self, time: &Range<UnixNanos>) {
+        for border in [time.start, time.end] {
+            let is_apart = self.borders.iter().all(|known| known.0.abs_diff(border.0) > SECOND_NS);
+            if is_apart && !self.is_whole() {
+                self.borders.insert(self.borders.partition_point(|known| *known < border), border);
+            }
+        }
+    }
+
+    /// The slice of a bucket. The journey of a match has about `records_per_match` records.
     pub(super) fn slice(
         &self,
-        counter: &mut Counter<'_, impl BulkReader>,
-        number: u64,
+        counter: &mut RecordCounter<'_, impl BulkReader>,
+        number: usize,
         (predicate, records_per_match): (&Predicate, u64),
-    ) -> Result<(Range<UnixNanos>, f32), ReadError> {
-        if self.buckets == 1 {
-            return Ok((self.period.clone(), 1.0));
-        }
-        let length = self.period.end.0 - self.period.start.0;
-        let border = |number: u64| self.period.start.0 + share(length, number, self.buckets);
-        let bucket = border(number)..border(number + 1);
-        let bucket_ns = bucket.end - bucket.start;
+    ) -> Result<Slice, ReadError> {
+        let bucket = self.borders[number]..self.borders[number + 1];
+        let Some(records_max) = self.records_max else {
+            return Ok(Slice { time: bucket.clone(), bucket });
+        };
+        let bucket_ns = bucket.end.0 - bucket.start.0;
         let of_width = |width_ns: u64| {
             let place = (bucket_ns - width_ns) as f64 * ((number + 1) as f64 * GOLDEN).fract();
-            let start = bucket.start + (place as u64).min(bucket_ns - width_ns);
-            start..start + width_ns
+            let start = bucket.start.0 + (place as u64).min(bucket_ns - width_ns);
+            UnixNanos(start)..UnixNanos(start + width_ns)
         };
         let records = counter.count(&Predicate::All, &bucket)?;
         let is_filtered = !matches!(predicate, Predicate::All);
-        let tested_max = self.records_max * if is_filtered { TESTED_PER_STITCHED } else { 1 };
+        let tested_max = records_max * if is_filtered { TESTED_PER_STITCHED } else { 1 };
         let mut width_ns = share(bucket_ns, tested_max, records);
-        let matches_max = (self.records_max / records_per_match).max(1);
+        let matches_max = (records_max / records_per_match).max(1);
         let matches = counter.count(predicate, &of_width(width_ns))?;
         if matches > 2 * matches_max {
             width_ns = share(width_ns, matches_max, matches);
@@ -135,13 +177,11 @@ impl Slicer {
                 counter.count(&Predicate::All, &of_width(width_ns))?,
                 share(records, width_ns, bucket_ns),
             );
-            if found > 4 * expected.max(self.records_max) || 16 * found < expected {
+            if found > 4 * expected.max(records_max) || 16 * found < expected {
                 width_ns = SECOND_NS.min(bucket_ns);
             }
         }
-        let slice = of_width(width_ns);
-        let weight = bucket_ns as f32 / width_ns.max(1) as f32;
-        Ok((UnixNanos(slice.start)..UnixNanos(slice.end), weight))
+        Ok(Slice { time: of_width(width_ns), bucket })
     }
 }
 

@@ -1,6 +1,8 @@
 //! Tests the causes of generated incidents. The second of two hours is the time range.
 
+mod culprits;
 mod many_services;
+mod volume;
 
 use needle_storage::model::{CommonFields, Log, Record, Severity, Tenant, Value};
 use needle_test_support::random::Random;
@@ -8,7 +10,9 @@ use needle_test_support::random::Random;
 use super::Budget;
 use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
-use crate::response::{Cause, CauseComparison, CauseKind, Verdict, WhyAnswer, WhyRequest};
+use crate::response::{
+    Cause, CauseComparison, CauseKind, SearchRequest, Verdict, WhyAnswer, WhyRequest,
+};
 use crate::tests::test_shop as shop;
 use crate::tests::test_shop::{Fate, at_minute};
 use crate::tests::test_store::{SECOND, TestStore};
@@ -55,6 +59,12 @@ impl Case {
         let cause = answer.causes.remove(0);
         let off_s = cause.began.0.abs_diff(at_minute(minute).0) / SECOND;
         assert!(off_s <= 300, "it began {off_s} s from minute {minute}: {cause:#?}");
+        let query = Query::parse(&cause.query).unwrap();
+        let WhyRequest { start, end, .. } = second_hour();
+        let request = SearchRequest { query, start, end, ..SearchRequest::default() };
+        let found =
+            self.store.runtime.block_on(self.store.engine().count(&Tenant::default(), request));
+        assert_eq!(cause.evidence[0].count, Some(found.unwrap().count), "{}", cause.query);
         assert!(self.store.count(&cause.query).count > 0, "{}", cause.query);
         cause
     }
@@ -302,8 +312,7 @@ fn a_sample_gives_the_same_cause_in_every_state_of_the_store() {
         sampled.requests * 2 < all.requests && sampled.notes[0].contains("sample"),
         "{sampled:#?}"
     );
-    let ratio = sampled.causes[0].requests as f64 / all.causes[0].requests as f64;
-    assert!((0.7..1.4).contains(&ratio), "{ratio}");
+    assert_eq!(sampled.causes[0].requests, all.causes[0].requests);
     case.store.merge();
     assert_eq!(
         (case.why().causes, case.ask(second_hour(), 5_000).causes),

@@ -1,16 +1,20 @@
-//! Finds the causes of a trouble.
+//! Finds the root causes of incidents.
+
+use std::collections::HashMap;
 
 use needle_storage::model::{Tenant, UnixNanos};
 
 use super::QueryEngine;
 use super::context::QueryContext;
-use crate::analysis::{self, Budget, Source};
+use super::report::Answer;
+use crate::analysis::{self, Budget, Diagnosis, Source};
 use crate::error::{QueryError, in_order};
+use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
-use crate::response::{WhyAnswer, WhyRequest};
+use crate::response::{Completeness, WhyAnswer, WhyRequest};
 
 impl QueryEngine {
-    /// The services in which the trouble of a time range began.
+    /// The root causes of the incidents of a time range.
     pub async fn why(&self, tenant: &Tenant, request: WhyRequest) -> Result<WhyAnswer, QueryError> {
         self.why_within(tenant, request, Budget(WHY_RECORDS_MAX)).await
     }
@@ -21,15 +25,58 @@ impl QueryEngine {
         request: WhyRequest,
         budget: Budget,
     ) -> Result<WhyAnswer, QueryError> {
-        self.answer("why", tenant, move |context| why(context, request.clone(), budget)).await
+        self.answer("why", tenant, move |context| {
+            let mut answer = diagnose(context, request.clone(), budget)?.answer;
+            count_evidence(context, &mut answer)?;
+            Ok(answer)
+        })
+        .await
+    }
+
+    /// The causes with their hurt requests, and without the counts of their evidence.
+    pub(crate) async fn diagnose(
+        &self,
+        tenant: &Tenant,
+        request: WhyRequest,
+    ) -> Result<Diagnosis, QueryError> {
+        let budget = Budget(WHY_RECORDS_MAX);
+        self.answer("why", tenant, move |context| diagnose(context, request.clone(), budget)).await
     }
 }
 
-fn why(
+impl Answer for Diagnosis {
+    fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
+        self.answer.remarks()
+    }
+}
+
+/// Runs the query of each piece of evidence, until the deadline.
+fn count_evidence(context: &QueryContext, answer: &mut WhyAnswer) -> Result<(), QueryError> {
+    let context = context.unreported();
+    let mut known: HashMap<String, Option<u64>> = HashMap::new();
+    let all = answer.causes.iter_mut().flat_map(|cause| &mut cause.evidence);
+    for evidence in all.take_while(|_| !context.is_late()) {
+        let Ok(query) = Query::parse(&evidence.query) else { continue };
+        if !known.contains_key(&evidence.query) {
+            let selection = context.select(&query, Some(answer.start), Some(answer.end));
+            let count = match selection.and_then(|selection| selection.count()) {
+                Ok((count, coverage)) => coverage.covered.is_none().then_some(count),
+                // The causes stand without it.
+                Err(QueryError::TimedOut | QueryError::TooLarge(_)) => None,
+                Err(error) => return Err(error),
+            };
+            known.insert(evidence.query.clone(), count);
+        }
+        evidence.count = known[&evidence.query];
+    }
+    Ok(())
+}
+
+fn diagnose(
     context: &QueryContext,
     mut request: WhyRequest,
     budget: Budget,
-) -> Result<WhyAnswer, QueryError> {
+) -> Result<Diagnosis, QueryError> {
     in_order(request.start, request.end)?;
     let scope = analysis::scope_of(&request.query);
     if let Some((filter, note)) = analysis::without_outcomes(&request.query.filter) {
@@ -42,9 +89,10 @@ fn why(
     let (start, end) = (all().map(|it| it.start).min(), all().map(|it| it.end).max());
     let predicate = context.select(&request.query, start, end)?.noting_skipped().stored()?;
     let source = Source { reader: context, predicate, budget, now, is_late: &|| context.is_late() };
-    let mut answer = analysis::why(&source, periods, scope.as_ref())?;
+    let mut diagnosis = analysis::why(&source, periods, scope.as_ref())?;
+    let answer = &mut diagnosis.answer;
     if answer.requests == 0 {
         answer.notes.extend(context.notes(&request.query, &source.predicate, (start, end), true));
     }
-    Ok(answer)
+    Ok(diagnosis)
 }

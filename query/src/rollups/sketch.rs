@@ -20,13 +20,8 @@ impl Sketch {
     }
 
     /// Adds the durations of [`SketchBuilder::finish`].
-    pub(crate) fn add_stored(&mut self, mut stored: &[u8]) {
-        let mut bucket = 0;
-        while let Some(step) = varint::take(&mut stored) {
-            let count = if step & 1 == 0 { Some(1) } else { varint::take(&mut stored) };
-            bucket = usize::from((bucket + (step as u32 >> 1) as usize) as u16);
-            self.add_bucket(bucket, count.unwrap_or(0));
-        }
+    pub(crate) fn add_stored(&mut self, stored: &[u8]) {
+        for_each_bucket(stored, |bucket, count| self.add_bucket(bucket, count));
     }
 
     pub(crate) fn add_all(&mut self, other: &Sketch) {
@@ -62,6 +57,21 @@ impl Sketch {
     fn buckets(&self) -> impl Iterator<Item = (usize, &u64)> {
         let octaves = (0..).step_by(BUCKET_SHARE).zip(&self.octaves);
         octaves.filter_map(|(first, counts)| Some((first..).zip(counts.as_deref()?))).flatten()
+    }
+}
+
+/// Visits the durations of [`SketchBuilder::finish`]: the middle of each bucket, and its count.
+pub(crate) fn for_each_stored(stored: &[u8], mut visit: impl FnMut(i64, u64)) {
+    for_each_bucket(stored, |bucket, count| visit(middle_of(bucket), count));
+}
+
+#[inline]
+fn for_each_bucket(mut stored: &[u8], mut visit: impl FnMut(usize, u64)) {
+    let mut bucket = 0;
+    while let Some(step) = varint::take(&mut stored) {
+        let count = if step & 1 == 0 { Some(1) } else { varint::take(&mut stored) };
+        bucket = usize::from((bucket + (step as u32 >> 1) as usize) as u16);
+        visit(bucket, count.unwrap_or(0));
     }
 }
 

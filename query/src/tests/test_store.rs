@@ -177,6 +177,7 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
                     name: &span.name,
                     kind: span.kind.0,
                     status_code: span.status.0,
+                    status_message: span.status_message.as_deref().unwrap_or_default(),
                     ..SpanRow::default()
                 });
             }

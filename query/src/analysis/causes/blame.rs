@@ -1,251 +1,335 @@
-//! Decides which service each finding is due to, and drops those that only follow from others.
+//! Asks which one label best explains the bad rows of a finding.
+//!
+//! The *evidence* of a label is the likelihood ratio of "its rows are bad at one new rate" against
+//! "each is as bad as its series usually is". So its good rows count against it: a database beats
+//! its four users, and a caller beats a callee that serves others well. Each label also has a
+//! *cost*, which decides between labels with the same rows.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
+use std::ops::Range;
 
 use indexmap::IndexMap;
 
-use super::finding::{Finding, Measure, Symptom};
+use super::delays::Usual;
+use super::finding::{Blame, Culprit, Finding, Symptom};
+use super::labels::{Label, Labels, Narrowed, Part, Side};
 use super::names::Name;
-use super::request::{Step, Visit};
-use super::rise::EVIDENCE_MIN;
+use super::request::{Failure, FailureKind};
+use super::rise::{Share, among, unit_of};
+use super::rows::{Measure, Series, Table};
 use super::timeline::{Point, Timeline};
 
-/// A finding follows from others that explain this share of its requests.
+/// A label explains a finding if it has this share of the bad rows.
 const EXPLAINED_SHARE: f64 = 0.6;
-/// So many services that fall silent within this time are one cause.
-const SILENT_TOGETHER_MIN: usize = 3;
-const SILENT_TOGETHER_NS: u64 = 120_000_000_000;
+/// The rows of a request are not independent, so only this share of the evidence counts.
+const TRUST: f64 = 0.5;
+/// A cost also takes this share of the evidence, because no real fault has one exact rate.
+const COST_SHARE: f64 = 0.02;
+/// The usual share of bad rows is estimated as if the baseline had also had these.
+const PRIOR: Share = Share { marks: 0.2, trials: 20.0 };
+/// A version is a release if its first request is at most so long before the first bad row.
+const RELEASE_NS: i64 = 90_000_000_000;
+/// With a lower probability, the next culprit is named too.
+const CERTAIN: f64 = 0.85;
+/// The client has sent an invalid request (RFC 9110, 15.5.1 and 15.5.21).
+const INVALID: [u16; 2] = [400, 422];
+/// Its credentials were refused (15.5.2 and 15.5.4).
+const UNAUTHORIZED: [u16; 2] = [401, 403];
+/// How databases say that: MySQL's error 1045, PostgreSQL's 28P01 and 42501, and Redis.
+const DENIED: [&str; 4] = ["denied", "authentication failed", "wrongpass", "noauth"];
 
-/// A service, and the findings that are due to it, the strongest first.
-#[derive(Debug)]
-pub(crate) struct Suspect {
-    pub(crate) service: Name,
-    pub(crate) findings: Vec<Finding>,
-    pub(crate) score: f64,
-}
+/// Whether a row is bad.
+type RowTest<'a> = Box<dyn Fn(&Point) -> bool + 'a>;
+type ByKey<K, V> = IndexMap<K, V, ahash::RandomState>;
 
-/// The strongest first.
-pub(crate) fn suspects(timeline: &Timeline, mut findings: Vec<Finding>) -> Vec<Suspect> {
-    let text = |name| timeline.names.text(name);
-    findings.sort_by_cached_key(|it| {
-        let order = (std::cmp::Reverse(it.score.to_bits()), text(it.service), text(it.operation));
-        (order, tie_breaker(timeline, it.symptom))
-    });
-    let mut blamed: Vec<Name> = findings.iter().map(|finding| finding.service).collect();
-    blame_gaps(timeline, &findings, &mut blamed);
-    blame_missing_steps(&findings, &mut blamed);
-    let hurt = Hurt::of(timeline, &findings);
-    let mut suspects: Vec<Suspect> = Vec::new();
-    for (finding, service) in findings.iter().zip(blamed) {
-        if hurt.explains(finding) {
-            continue;
-        }
-        let at = suspects.iter().position(|known| known.service == service).unwrap_or_else(|| {
-            suspects.push(Suspect { service, findings: Vec::new(), score: 0.0 });
-            suspects.len() - 1
-        });
-        // The findings of a service often have the same requests.
-        suspects[at].score += finding.score / f64::from(1 << suspects[at].findings.len().min(8));
-        suspects[at].findings.push(finding.clone());
-    }
-    suspects.retain(|Suspect { findings, .. }| {
-        let sum: f64 = findings.iter().map(|finding| finding.score).sum();
-        findings.iter().any(|finding| !finding.is_hint) || findings.len() > 1 && sum >= EVIDENCE_MIN
-    });
-    suspects.sort_by(|one, other| other.score.total_cmp(&one.score));
-    join_silences(timeline, &mut suspects);
-    suspects
-}
-
-fn tie_breaker(timeline: &Timeline, symptom: Symptom) -> (u8, &str) {
-    let (rank, name) = match symptom {
-        Symptom::Errors { kind, statement: Some(statement) } => (kind as u8, statement),
-        Symptom::Slow { measure: Measure::OwnTime | Measure::Stated, .. } => (10, Name::NONE),
-        Symptom::Slow { measure: Measure::OutsideCall(name), .. } => (11, name),
-        Symptom::Slow { measure: Measure::Gap(name) | Measure::Queue(name), .. } => (12, name),
-        Symptom::Slow { measure: Measure::Calls, .. } => (13, Name::NONE),
-        Symptom::Errors { .. } => (14, Name::NONE),
-        Symptom::Unanswered => (15, Name::NONE),
-        Symptom::MissingStep { .. } => (16, Name::NONE),
-        Symptom::Silent { .. } | Symptom::Surge { .. } => (17, Name::NONE),
-    };
-    (rank, timeline.names.text(name))
-}
-
-/// A slow gap lies between two services. The one that explains most slow series takes it.
-fn blame_gaps(timeline: &Timeline, findings: &[Finding], blamed: &mut [Name]) {
-    let is_gap =
-        |it: &&Finding| matches!(it.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
-    let far: HashSet<Name> = findings.iter().filter(is_gap).map(|gap| gap.service).collect();
-    // The services that may be at fault. The first wins a tie.
-    let candidates = |finding: &Finding| match finding.symptom {
-        Symptom::Slow { measure: Measure::Gap(caller), .. } => vec![finding.service, caller],
-        // The own time of a service that only logs has the way to its callees in it.
-        Symptom::Slow { measure: Measure::OwnTime, .. } if !finding.operation.is_some() => {
-            let callees = usual_callees(timeline, finding).filter(|callee| far.contains(callee));
-            [finding.service].into_iter().chain(callees).collect()
-        }
-        Symptom::Slow { measure: Measure::OwnTime | Measure::OutsideCall(_), .. } => {
-            vec![finding.service]
-        }
-        _ => Vec::new(),
-    };
-    let mut open = Vec::from_iter(findings.iter().map(candidates).enumerate());
-    loop {
-        let mut explained: IndexMap<Name, f64> = IndexMap::new();
-        for rank in 0..open.iter().map(|(_, all)| all.len()).max().unwrap_or(0) {
-            for (at, service) in open.iter().filter_map(|(at, all)| Some((*at, *all.get(rank)?))) {
-                *explained.entry(service).or_default() += findings[at].score;
+/// Gives each finding of rows its culprit. The findings are ordered by their score.
+pub(super) fn assign(timeline: &Timeline, table: &Table, findings: &mut [Finding]) {
+    let mut open = Vec::from_iter(findings.iter().map(|it| side_of(timeline, it)));
+    let mut winners: HashMap<Side, Vec<Label>> = HashMap::new();
+    let mut versions = None;
+    for at in 0..findings.len() {
+        let Some(side) = open[at].take() else { continue };
+        let versions = versions.get_or_insert_with(|| first_requests_of_versions(timeline));
+        let winners = winners.entry(side).or_default();
+        let question = Question { timeline, finding: &findings[at], side, versions };
+        let Some((label, blame)) = question.answer(table, winners) else { continue };
+        winners.push(label);
+        findings[at].blame = blame;
+        for (other, open) in findings.iter_mut().zip(&mut open).filter(|it| *it.1 == Some(side)) {
+            if candidates(timeline, other, side).contains(&label) {
+                other.blame = blame;
+                *open = None;
             }
         }
-        let best =
-            explained.into_iter().reduce(|best, next| if next.1 > best.1 { next } else { best });
-        let Some((best, _)) = best else { return };
-        open.extract_if(.., |(_, all)| all.contains(&best)).for_each(|(at, _)| blamed[at] = best);
     }
 }
 
-/// The services that most hurt visits of a finding have called.
-fn usual_callees(timeline: &Timeline, finding: &Finding) -> impl Iterator<Item = Name> {
-    let mut counts: IndexMap<Name, usize> = IndexMap::new();
-    for step in finding.rise.hurt.iter().flat_map(|point| &timeline.visit(point).steps) {
-        if let Step::Callee(callee) = step {
-            *counts.entry(*callee).or_default() += 1;
+/// None for a finding without rows.
+fn side_of(timeline: &Timeline, finding: &Finding) -> Option<Side> {
+    match finding.symptom {
+        Symptom::Slow { .. } => Some(Side::Time),
+        Symptom::Errors { .. } => {
+            let point = finding.rise.hurt.last()?;
+            Some(side_of_failure(point, timeline.failures(point).first()?))
         }
+        _ => None,
+    }
+}
+
+fn side_of_failure(point: &Point, failure: &Failure) -> Side {
+    let is_of_call = point.call.is_some() || failure.kind == FailureKind::OfCaller;
+    if is_of_call { Side::Way } else { Side::Work }
+}
+
+/// The labels that most bad rows of a finding have.
+fn candidates(timeline: &Timeline, finding: &Finding, side: Side) -> Vec<Label> {
+    let measure = match finding.symptom {
+        Symptom::Slow { measure, .. } => measure,
+        _ => Measure::Outcome,
+    };
+    let mut counts: ByKey<Label, usize> = ByKey::default();
+    let mut labels = Labels::new(timeline);
+    for point in &finding.rise.hurt {
+        labels.read(side, measure, point);
+        labels.found.iter().for_each(|(label, _)| *counts.entry(*label).or_default() += 1);
     }
     let least = EXPLAINED_SHARE * finding.rise.hurt.len() as f64;
-    counts.into_iter().filter(move |(_, count)| *count as f64 >= least).map(|(callee, _)| callee)
+    counts.into_iter().filter(|(_, count)| *count as f64 >= least).map(|it| it.0).collect()
 }
 
-/// If different code stops after the same callee, that one gives wrong answers. If the missing step
-/// is a callee that is still called or has fallen silent, that one is gone.
-fn blame_missing_steps(findings: &[Finding], blamed: &mut [Name]) {
-    let has_several_stops = |callee: Name| {
-        let stop = |finding: &Finding| match finding.symptom {
-            Symptom::MissingStep { step, after_callee, .. } if after_callee == callee => {
-                Some((finding.service, step))
-            }
-            _ => None,
-        };
-        findings.iter().filter_map(stop).collect::<HashSet<_>>().len() > 1
-    };
-    let is_gone = |callee: Name| {
-        let is_own =
-            |it: &Finding| matches!(it.symptom, Symptom::Silent { .. } | Symptom::Unanswered);
-        findings.iter().any(|finding| finding.service == callee && is_own(finding))
-    };
-    for (finding, blamed) in findings.iter().zip(blamed) {
-        let Symptom::MissingStep { callee, after_callee, is_unanswered, .. } = finding.symptom
-        else {
-            continue;
-        };
-        if callee.is_some() && (is_unanswered || is_gone(callee)) {
-            *blamed = callee;
-        } else if after_callee.is_some() && has_several_stops(after_callee) {
-            *blamed = after_callee;
+/// The first request of each version of each service.
+type Versions = HashMap<(Name, Name), u32, ahash::RandomState>;
+
+fn first_requests_of_versions(timeline: &Timeline) -> Versions {
+    let mut versions = Versions::default();
+    for (number, request) in (0..).zip(&timeline.requests) {
+        for visit in &request.visits {
+            versions.entry((visit.service, visit.process.version)).or_insert(number);
         }
+    }
+    versions
+}
+
+/// The rows of a label while a finding lasted.
+#[derive(Default)]
+struct Tally {
+    rows: Share,
+    /// The number of bad rows that their series usually have.
+    expected: f64,
+    /// The logarithm of their likelihood with the usual shares.
+    usual_likelihood: f64,
+    /// The rows of each party, for a shared label.
+    parties: ByKey<Name, Share>,
+}
+
+impl Tally {
+    fn evidence(&self) -> f64 {
+        let has_risen = self.rows.marks > self.expected;
+        if has_risen { (self.rows.log_likelihood() - self.usual_likelihood).max(0.0) } else { 0.0 }
+    }
+
+    /// How many parties are hit, and how many have enough rows to show it.
+    fn spread(&self) -> (usize, usize) {
+        let share = self.rows.value();
+        let is_hit = |rows: &Share| rows.marks >= 1.5 && rows.value() >= share / 4.0;
+        let tested = self.parties.values().filter(|it| is_hit(it) || it.trials * share >= 2.0);
+        (self.parties.values().filter(|it| is_hit(it)).count(), tested.count())
     }
 }
 
-/// The visits that findings have marked.
-struct Hurt<'a> {
+#[derive(Clone, Copy)]
+struct Score {
+    evidence: f64,
+    cost: f64,
+}
+
+impl Score {
+    /// The logarithm of the odds of a label.
+    fn odds(self) -> f64 {
+        self.evidence - self.cost
+    }
+
+    /// Orders the labels.
+    fn rank(self) -> f64 {
+        self.odds() - COST_SHARE * self.cost * self.evidence
+    }
+}
+
+struct Question<'a> {
     timeline: &'a Timeline,
-    findings: &'a [Finding],
-    by_request: HashMap<u32, Vec<(u32, &'a Finding)>, ahash::RandomState>,
+    finding: &'a Finding,
+    side: Side,
+    versions: &'a Versions,
 }
 
-impl<'a> Hurt<'a> {
-    fn of(timeline: &'a Timeline, findings: &'a [Finding]) -> Hurt<'a> {
-        let mut by_request: HashMap<_, Vec<_>, _> = HashMap::default();
-        for finding in findings {
-            for point in &finding.rise.hurt {
-                by_request.entry(point.request).or_default().push((point.visit, finding));
+impl Question<'_> {
+    /// The rows of the `winners` are explained already.
+    fn answer(&self, table: &Table, winners: &[Label]) -> Option<(Label, Blame)> {
+        let labels = candidates(self.timeline, self.finding, self.side).into_iter();
+        let mut tallies = labels.map(|label| (label, Tally::default())).collect();
+        let window = self.finding.window();
+        for (series, points) in &table.series {
+            self.add_series(series, points, &window, winners, &mut tallies);
+        }
+        let scores =
+            tallies.iter().filter_map(|(label, it)| Some((*label, self.score(label, it)?)));
+        let mut scores = Vec::from_iter(scores);
+        scores.sort_by(|one, other| other.1.rank().total_cmp(&one.1.rank()));
+        let (label, best) = *scores.first()?;
+        let mut culprits: ByKey<Culprit, f64> = ByKey::default();
+        for (other, score) in &scores {
+            // Labels with the same rows differ only by their cost, however many rows these are.
+            let lead = (best.odds() - score.odds()).max(0.0);
+            culprits.entry(other.culprit).or_insert((-lead).exp());
+        }
+        let probability = 1.0 / culprits.values().sum::<f64>();
+        let rival = culprits.keys().nth(1).copied().filter(|_| probability < CERTAIN);
+        let mut blame = Blame { probability, rival, ..Blame::inferred(label.culprit) };
+        match label.narrowed {
+            Narrowed::No => {}
+            Narrowed::Version(version) => blame.version = version,
+            Narrowed::Instance(instance) => blame.instance = instance,
+        }
+        Some((label, blame))
+    }
+
+    fn add_series(
+        &self,
+        series: &Series,
+        points: &[Point],
+        window: &Range<u32>,
+        winners: &[Label],
+        tallies: &mut ByKey<Label, Tally>,
+    ) {
+        let timeline = self.timeline;
+        let rows = among(points, window);
+        let Some(is_bad) = self.test_of(series, points).filter(|_| !rows.is_empty()) else {
+            return;
+        };
+        let mut usual = PRIOR;
+        for point in among(points, &self.finding.rise.baseline) {
+            usual.trials += timeline.weight(point);
+            usual.marks += if is_bad(point) { timeline.weight(point) } else { 0.0 };
+        }
+        let usual = usual.value();
+        let likelihoods = [(1.0 - usual).ln(), usual.ln()];
+        let unit = unit_of(timeline, self.finding.rise.hurt.iter());
+        let mut labels = Labels::new(timeline);
+        for point in rows {
+            labels.read(self.side, series.measure, point);
+            if winners.iter().any(|winner| labels.has(winner)) {
+                continue;
+            }
+            let weight = timeline.weight(point) / unit;
+            let is_bad = is_bad(point);
+            let row = Share { marks: if is_bad { weight } else { 0.0 }, trials: weight };
+            for (label, party) in &labels.found {
+                let Some(tally) = tallies.get_mut(label) else { continue };
+                tally.rows += row;
+                tally.expected += weight * usual;
+                tally.usual_likelihood += weight * likelihoods[usize::from(is_bad)];
+                if label.is_shared() {
+                    *tally.parties.entry(*party).or_default() += row;
+                }
             }
         }
-        Hurt { timeline, findings, by_request }
     }
 
-    /// Whether a finding only follows from those of other services.
-    fn explains(&self, finding: &Finding) -> bool {
-        if matches!(finding.symptom, Symptom::Silent { .. }) {
-            return self.explains_silence(finding);
+    /// Tells the bad rows of a series. None if its rows are of another kind than the finding's.
+    fn test_of(&self, series: &Series, points: &[Point]) -> Option<RowTest<'_>> {
+        let is_planned = |measure| matches!(measure, Measure::Calls | Measure::Waits);
+        if let Symptom::Slow { measure, level, .. } = self.finding.symptom {
+            let is_alike =
+                series.measure == measure || !is_planned(series.measure) && !is_planned(measure);
+            let usual = Usual::of(self.timeline, (series, points), &self.finding.rise.baseline);
+            let limit = usual.filter(|_| is_alike)?.limit(level);
+            return Some(Box::new(move |point| point.value > limit));
         }
-        let explained = finding.rise.hurt.iter().filter(|point| {
-            let visits = &self.timeline.requests[point.request as usize].visits;
-            let others = self.by_request[&point.request].iter();
-            let mut others =
-                others.filter(|(_, other)| other.service != finding.service && !other.is_hint);
-            others.any(|(visit, other)| {
-                follows(finding, other, callers(visits, *visit).any(|it| it == point.visit))
+        let is_alike = series.measure == Measure::Outcome
+            || series.measure.is_outcome() && self.side == Side::Way;
+        let is_rejection = self.failure()?.is_rejection();
+        is_alike.then_some(Box::new(move |point| {
+            let mut failures = self.timeline.failures(point).iter();
+            failures.any(|it| {
+                side_of_failure(point, it) == self.side && it.is_rejection() == is_rejection
             })
-        });
-        explained.count() as f64 >= EXPLAINED_SHARE * finding.rise.hurt.len() as f64
+        }))
     }
 
-    /// A service is silent because of its callers if they are silent too, or fail before they call.
-    fn explains_silence(&self, silence: &Finding) -> bool {
-        let names = &self.timeline.names;
-        let stops_calls = |other: &Finding| match other.symptom {
-            Symptom::Silent { .. } => other.service != silence.service,
-            Symptom::Errors { statement: Some(statement), .. } => {
-                other.service != silence.service
-                    && other.rise.during.value() > EXPLAINED_SHARE
-                    && !names.text(statement).contains(names.text(silence.service))
+    /// A failure of the finding.
+    fn failure(&self) -> Option<&Failure> {
+        self.finding.failure(self.timeline)
+    }
+
+    /// None for a shared label that is no more than one of its parties.
+    fn score(&self, label: &Label, tally: &Tally) -> Option<Score> {
+        let mut evidence = TRUST * tally.evidence();
+        if label.is_shared() {
+            let (hit, tested) = Some(tally.spread()).filter(|(hit, _)| *hit >= 2)?;
+            evidence *= hit as f64 / tested as f64;
+        }
+        Some(Score { evidence, cost: self.cost(label) })
+    }
+
+    /// The logarithm of how much less often such a label is the cause than a whole callee.
+    fn cost(&self, label: &Label) -> f64 {
+        let Culprit::Service(service) = label.culprit else {
+            return match (label.culprit, label.part) {
+                (Culprit::Target(_), Part::All) => self.cost_of_queue(),
+                (Culprit::Target(_), _) => 0.3,
+                _ => 2.5,
+            };
+        };
+        let of_part = match label.part {
+            Part::Work | Part::CallsIn => 0.0,
+            Part::Operation(_) | Part::Statement(_) | Part::Network | Part::All => 0.3,
+            Part::CallsOut | Part::RequestsOut | Part::CallsTo(_) => self.cost_of_caller(),
+            Part::CallsOf(..) => self.cost_of_caller() + 0.3,
+        };
+        match label.narrowed {
+            Narrowed::No => of_part,
+            Narrowed::Version(version) if self.is_release(service, version) => {
+                of_part.min(1.0) - 2.0
             }
-            _ => false,
-        };
-        let stopping: Vec<&Finding> = self.findings.iter().filter(|it| stops_calls(it)).collect();
-        let is_explained = |point: &&Point| {
-            let visits = &self.timeline.requests[point.request as usize].visits;
-            let above: HashSet<Name> =
-                callers(visits, point.visit).map(|it| visits[it as usize].service).collect();
-            stopping.iter().any(|other| match other.symptom {
-                Symptom::Silent { .. } => above.contains(&other.service),
-                _ => !above.is_empty() && visits.iter().any(|visit| visit.service == other.service),
-            })
-        };
-        silence.spared.iter().filter(is_explained).count() as f64
-            >= EXPLAINED_SHARE * silence.spared.len() as f64
-    }
-}
-
-/// Whether a finding may follow from another one in the same request.
-fn follows(finding: &Finding, other: &Finding, is_other_below: bool) -> bool {
-    match (finding.symptom, other.symptom) {
-        (Symptom::Errors { .. }, Symptom::Errors { .. } | Symptom::Unanswered) => is_other_below,
-        // Timeouts. Errors in a small part of the slow requests are a fault of their own.
-        (Symptom::Errors { .. }, Symptom::Slow { .. }) => {
-            is_other_below && 2 * finding.rise.hurt.len() >= other.rise.hurt.len()
+            Narrowed::Version(_) => of_part + 1.5,
+            Narrowed::Instance(_) => of_part + 2.5,
         }
-        (Symptom::MissingStep { .. }, Symptom::Errors { .. }) => true,
-        // Retries.
-        (Symptom::Slow { measure: Measure::Calls, .. }, Symptom::Errors { .. }) => is_other_below,
-        _ => false,
     }
-}
 
-/// The visits above one, the nearest first.
-fn callers(visits: &[Visit], visit: u32) -> impl Iterator<Item = u32> {
-    let caller = |visit: &u32| visits[*visit as usize].caller;
-    std::iter::successors(caller(&visit), caller)
-}
+    /// Messages mostly wait because of their consumer.
+    fn cost_of_queue(&self) -> f64 {
+        let waits =
+            matches!(self.finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. });
+        if waits { 2.0 } else { 0.0 }
+    }
 
-/// Services that fall silent at the same time are one cause, such as a collector or a network.
-fn join_silences(timeline: &Timeline, suspects: &mut Vec<Suspect>) {
-    let silent_since = |suspect: &Suspect| match suspect.findings.as_slice() {
-        [Finding { symptom: Symptom::Silent { .. }, rise, .. }] => Some(timeline.time(rise.began)),
-        _ => None,
-    };
-    let mut first = 0;
-    while let Some(since) = suspects.get(first).map(silent_since) {
-        let is_with = |other: &Suspect| {
-            let both = since.zip(silent_since(other));
-            both.is_some_and(|(one, other)| one.0.abs_diff(other.0) <= SILENT_TOGETHER_NS)
-        };
-        if suspects[first..].iter().filter(|it| is_with(it)).count() >= SILENT_TOGETHER_MIN {
-            let others: Vec<Suspect> = suspects.extract_if(first + 1.., |it| is_with(it)).collect();
-            suspects[first].findings.extend(others.into_iter().flat_map(|other| other.findings));
+    /// A status tells on whose side the fault is.
+    fn cost_of_caller(&self) -> f64 {
+        let code = self.failure().and_then(|failure| failure.code);
+        let message =
+            self.failure().map(|it| self.timeline.names.text(it.statement).to_lowercase());
+        let is_denied = code.is_some_and(|code| UNAUTHORIZED.contains(&code))
+            || message.is_some_and(|text| DENIED.iter().any(|words| text.contains(words)));
+        match code {
+            _ if is_denied && self.side == Side::Way => -0.5,
+            Some(code) if INVALID.contains(&code) => -1.0,
+
+            Some(400..500) => 1.5,
+            Some(_) => 3.5,
+            None if self.side == Side::Work => 3.5,
+            None => 1.5,
         }
-        first += 1;
+    }
+
+    /// Whether a version has come with the finding.
+    fn is_release(&self, service: Name, version: Name) -> bool {
+        let rise = &self.finding.rise;
+        let first = self.versions[&(service, version)];
+        let is_known = |((own, _), first): (&(Name, Name), &u32)| {
+            *own == service && *first < rise.baseline.end
+        };
+        first >= rise.baseline.end
+            && self.timeline.time(rise.began).since(self.timeline.time(first)) <= RELEASE_NS
+            && self.versions.iter().any(is_known)
     }
 }

@@ -1,14 +1,16 @@
-//! Finds errors that have become more frequent: by statement, and all of a service together.
+//! Finds errors that have become more frequent, and errors that are new.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
+
+use indexmap::IndexMap;
 
 use super::finding::{Finding, Symptom, best_of};
 use super::names::Name;
-use super::request::FailureKind;
-use super::rise::{Floor, Marks, Trials, add_point, among};
+use super::request::{Failure, FailureKind};
+use super::rise::{Floor, Marks, Rise, Trials, add_point, among};
 use super::timeline::{Comparison, Point, REQUESTS_MIN, Timeline};
 
-const ERRORS: Floor = Floor::of(0.005, 0.003);
+const ERRORS: Floor = Floor::of(0.002, 0.001);
 /// Clients cause some responses of 4xx at any time.
 const REJECTIONS: Floor = Floor::of(0.1, 0.02);
 /// A record may be lost now and then.
@@ -23,17 +25,34 @@ const NEW_ERROR_SEVERITY: f64 = 2.0;
 /// If the baseline has many errors only once, it lacks many by chance (Good, Biometrika 40 (1953),
 /// 237-264). With so many, half of the added severity is left.
 const SINGLE_ERRORS_HALF: f64 = 10.0;
+/// A baseline counts as if it had so many more of them: without any error, and with some. Calls
+/// fail now and then in any system, so they get the second.
+const SINGLE_ERRORS_MIN: [f64; 2] = [0.05, 0.5];
+/// A rare error is a finding if chance gives at most so many like it.
+const RARE_BY_CHANCE_MAX: f64 = 0.1;
+/// The errors of one operation stand for those of its service if they are this share of them.
+const OF_OPERATION_SHARE: f64 = 0.9;
 
-/// The visits of a service or of one of its operations, and those with each symptom.
+const NOT_FOUND: u16 = 404;
+
+type ByKey<K, V> = IndexMap<K, V, ahash::RandomState>;
+
+/// The rows of a scope, and those with each symptom.
 #[derive(Default)]
 struct Outcomes {
     trials: Vec<Point>,
-    marks: HashMap<Mark, Vec<Point>, ahash::RandomState>,
+    marks: ByKey<Mark, Vec<Point>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Mark {
-    Failure(FailureKind, Option<Name>),
+    Failure {
+        kind: FailureKind,
+        statement: Name,
+        is_harmless: bool,
+    },
+    /// Any failure that is not harmless.
+    Any,
     Unanswered,
 }
 
@@ -41,48 +60,93 @@ enum Mark {
 enum Scope {
     Service,
     Operation(Name),
+    /// The calls to a target.
+    Calls(Name),
     LogsWithoutIds,
 }
 
+/// Tests the marks of the scopes.
+struct Tester<'a> {
+    timeline: &'a Timeline,
+    comparisons: &'a [Comparison],
+    series: usize,
+    severity_of_new: f64,
+}
+
 pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
-    let (mut findings, outcomes) = (Vec::new(), outcomes(timeline));
-    let series = outcomes.values().map(|of_scope| of_scope.marks.len()).sum();
-    let all = outcomes.values().flat_map(|of_scope| of_scope.marks.values());
-    let baseline = comparisons.first().map_or(0..0, |first| first.baseline.clone());
-    let singles = all.filter(|marks| among(marks, &baseline).len() == 1).count() as f64;
-    let of_new = 1.0 + (NEW_ERROR_SEVERITY - 1.0) / (1.0 + (singles / SINGLE_ERRORS_HALF).powi(2));
-    for ((service, scope), Outcomes { trials, marks }) in &outcomes {
-        for (mark, marks) in marks {
-            let marks = Marks { timeline, marks, trials: Trials::Of(trials) };
-            findings.extend(best_of(comparisons, |it| {
-                test(marks, it, (*service, *scope), (*mark, series, of_new))
-            }));
+    let Some(first) = comparisons.first() else { return Vec::new() };
+    let outcomes = outcomes(timeline);
+    let all = || outcomes.values().flat_map(|of_scope| of_scope.marks.values());
+    let singles = all().filter(|marks| among(marks, &first.baseline).len() == 1).count() as f64;
+    let surprise = 1.0 / (1.0 + (singles / SINGLE_ERRORS_HALF).powi(2));
+    let severity_of_new = 1.0 + (NEW_ERROR_SEVERITY - 1.0) * surprise;
+    let tester = Tester { timeline, comparisons, series: all().count(), severity_of_new };
+    let mut by_mark: ByKey<(Name, Mark), Vec<Finding>> = ByKey::default();
+    let mut findings = Vec::new();
+    for (key, Outcomes { trials, marks }) in &outcomes {
+        for (mark, marks) in marks.iter().filter(|(mark, _)| **mark != Mark::Any) {
+            let found = tester.test(*key, *mark, marks, trials);
+            match key.1 {
+                Scope::Calls(_) | Scope::LogsWithoutIds => findings.extend(found),
+                _ => by_mark.entry((key.0, *mark)).or_default().extend(found),
+            }
         }
     }
+    findings.extend(by_mark.into_values().flat_map(narrowest));
+    // Messages that vary, or are too few each, count together.
+    let mut named: HashSet<Point> = findings.iter().flat_map(|it| &it.rise.hurt).copied().collect();
+    for of_service in [false, true] {
+        let scopes =
+            outcomes.iter().filter(|((_, scope), _)| (*scope == Scope::Service) == of_service);
+        for (key, Outcomes { trials, marks }) in scopes {
+            let others =
+                marks.get(&Mark::Any).into_iter().flatten().filter(|it| !named.contains(it));
+            let found = tester.test(*key, Mark::Any, &Vec::from_iter(others.copied()), trials);
+            named.extend(found.iter().flat_map(|it| &it.rise.hurt));
+            findings.extend(found);
+        }
+    }
+    findings.extend(rare(timeline, first, &outcomes, &named));
     findings
 }
 
-fn outcomes(timeline: &Timeline) -> HashMap<(Name, Scope), Outcomes, ahash::RandomState> {
-    let mut all: HashMap<_, Outcomes, _> = HashMap::default();
+/// Of the findings of one error, that of the operation which has nearly all of it, or else that of
+/// the service.
+fn narrowest(mut findings: Vec<Finding>) -> Vec<Finding> {
+    let Some(whole) = findings.iter().position(|it| !it.operation.is_some()) else {
+        return findings;
+    };
+    let whole = findings.remove(whole);
+    let least = OF_OPERATION_SHARE * whole.rise.hurt.len() as f64;
+    vec![findings.into_iter().find(|it| it.rise.hurt.len() as f64 >= least).unwrap_or(whole)]
+}
+
+fn mark_of(failure: &Failure) -> Mark {
+    let is_harmless = failure.is_rejection() && !failure.is_fatal;
+    Mark::Failure { kind: failure.kind, statement: failure.statement, is_harmless }
+}
+
+fn outcomes(timeline: &Timeline) -> ByKey<(Name, Scope), Outcomes> {
+    let mut all: ByKey<_, Outcomes> = ByKey::default();
     for (request, whole) in (0..).zip(&timeline.requests) {
         for (visit, own) in (0..).zip(&whole.visits) {
-            let point = Point { request, visit, value: 0 };
-            let scopes: &[Scope] = match (whole.id.is_empty(), own.operation.is_some()) {
-                (true, _) => &[Scope::LogsWithoutIds],
-                (false, true) => &[Scope::Service, Scope::Operation(own.operation)],
-                (false, false) => &[Scope::Service],
+            let point = Point::of(request, visit);
+            let scopes: &[Scope] = match (whole.has_id(), own.operation.is_some()) {
+                (false, _) => &[Scope::LogsWithoutIds],
+                (true, true) => &[Scope::Service, Scope::Operation(own.operation)],
+                (true, false) => &[Scope::Service],
             };
-            for scope in scopes {
-                let outcomes = all.entry((own.service, *scope)).or_default();
+            let calls = (0..).zip(&own.outside_calls);
+            let calls =
+                calls.map(|(at, it)| (Scope::Calls(it.target), Point { call: Some(at), ..point }));
+            for (scope, point) in scopes.iter().map(|scope| (*scope, point)).chain(calls) {
+                let outcomes = all.entry((own.service, scope)).or_default();
                 add_point(&mut outcomes.trials, point);
                 let mut add = |mark| add_point(outcomes.marks.entry(mark).or_default(), point);
-                for failure in &own.failures {
-                    // The statement of a visit is tested in its narrowest scope.
-                    if Some(scope) == scopes.last() {
-                        add(Mark::Failure(failure.kind, Some(failure.statement)));
-                    }
-                    if failure.kind != FailureKind::Rejected {
-                        add(Mark::Failure(FailureKind::Status, None));
+                for mark in timeline.failures(&point).iter().map(mark_of) {
+                    add(mark);
+                    if matches!(mark, Mark::Failure { is_harmless: false, .. }) {
+                        add(Mark::Any);
                     }
                 }
                 if own.is_unanswered && !own.has_failed && !whole.is_arriving {
@@ -94,32 +158,115 @@ fn outcomes(timeline: &Timeline) -> HashMap<(Name, Scope), Outcomes, ahash::Rand
     all
 }
 
-fn test(
-    mut marks: Marks<'_>,
-    comparison: &Comparison,
-    (service, scope): (Name, Scope),
-    (mark, series, severity_of_new): (Mark, usize, f64),
-) -> Option<Finding> {
-    let usual = marks.share(&comparison.baseline);
-    let (symptom, mut floor) = match mark {
-        Mark::Unanswered => (Symptom::Unanswered, UNANSWERED),
-        Mark::Failure(kind, statement) => {
-            let floor = match (kind, scope) {
-                (FailureKind::Rejected, _) => REJECTIONS,
-                (_, Scope::LogsWithoutIds) => LOGS_WITHOUT_IDS,
-                _ => ERRORS,
+impl Tester<'_> {
+    fn test(
+        &self,
+        (service, scope): (Name, Scope),
+        mark: Mark,
+        points: &[Point],
+        trials: &[Point],
+    ) -> Option<Finding> {
+        let timeline = self.timeline;
+        let last = timeline.failures(points.last()?).first();
+        let symptom = match mark {
+            Mark::Unanswered => Symptom::Unanswered,
+            Mark::Failure { kind, statement, .. } => {
+                Symptom::Errors { kind, statement: Some(statement) }
+            }
+            Mark::Any => Symptom::Errors { kind: last?.kind, statement: None },
+        };
+        let floor = match (mark, scope) {
+            (Mark::Unanswered, _) => UNANSWERED,
+            (Mark::Failure { is_harmless: true, .. }, _) => REJECTIONS,
+            (_, Scope::LogsWithoutIds) => LOGS_WITHOUT_IDS,
+            _ => ERRORS,
+        };
+        let of_trials = Marks::new(timeline, points, Trials::Of(trials));
+        let in_time = Marks::new(timeline, points, Trials::Time);
+        best_of(self.comparisons, |(_, comparison)| {
+            let usual_marks = among(points, &comparison.baseline).len();
+            let successes = among(trials, &comparison.baseline).len() - usual_marks;
+            // Such a service may log nothing but errors.
+            let is_by_time = matches!(mark, Mark::Failure { kind: FailureKind::Logged, .. })
+                && matches!(scope, Scope::Service | Scope::LogsWithoutIds)
+                && successes < REQUESTS_MIN as usize;
+            let (marks, floor) = match is_by_time {
+                true => (&in_time, Floor { rise_in_range: 0.0, ..floor }),
+                false => (&of_trials, floor),
             };
-            (Symptom::Errors { kind, statement }, floor)
-        }
-    };
-    let is_logged = matches!(mark, Mark::Failure(FailureKind::Logged, _));
-    let has_no_successes = usual.trials - usual.marks < f64::from(REQUESTS_MIN);
-    if is_logged && has_no_successes && !matches!(scope, Scope::Operation(_)) {
-        (marks.trials, floor.rise_in_range) = (Trials::Time, 0.0);
+            let is_new = usual_marks == 0 && matches!(mark, Mark::Failure { .. });
+            let severity = if is_new { self.severity_of_new } else { 1.0 };
+            let rise = marks.rise(comparison, floor.among(self.series, FEW_SERIES), severity)?;
+            if is_stray_traffic(timeline, &rise) {
+                return None;
+            }
+            let operation = if let Scope::Operation(it) = scope { it } else { Name::NONE };
+            Some(Finding::of((service, operation), symptom, marks, rise, severity))
+        })
     }
-    let is_new = usual.marks == 0.0 && matches!(mark, Mark::Failure(_, Some(_)));
-    let weight = if is_new { severity_of_new } else { 1.0 };
-    let rise = marks.rise(comparison, floor.among(series, FEW_SERIES), weight)?;
-    let operation = if let Scope::Operation(operation) = scope { operation } else { Name::NONE };
-    Some(Finding::of((service, operation), symptom, (marks, rise), weight))
+}
+
+/// Whether clients ask for what does not exist, beside as many good requests as before. Scanners do.
+fn is_stray_traffic(timeline: &Timeline, rise: &Rise) -> bool {
+    let is_stray = |point: &Point| {
+        point.visit == 0
+            && point.call.is_none()
+            && timeline.failures(point).iter().all(|it| it.code == Some(NOT_FOUND))
+    };
+    let Some((first, last)) = rise.hurt.first().zip(rise.hurt.last()) else { return false };
+    let seconds = timeline.seconds(&(first.request..last.request + 1));
+    let usual = (rise.usual.trials - rise.usual.marks) / timeline.seconds(&rise.baseline);
+    let lost = usual * seconds - (rise.during.trials - rise.during.marks);
+    rise.hurt.iter().all(|it| is_stray(it) && !timeline.failures(it).is_empty())
+        && lost < rise.during.marks / 2.0
+}
+
+/// The errors that no earlier time has, and no other finding. Systems that have many errors only
+/// once also have new ones all the time, so there a new one has to occur several times.
+fn rare(
+    timeline: &Timeline,
+    first: &Comparison,
+    outcomes: &ByKey<(Name, Scope), Outcomes>,
+    named: &HashSet<Point>,
+) -> Vec<Finding> {
+    let range = timeline.within(&timeline.periods.range);
+    let all = timeline.weight_of(&(0..timeline.requests.len() as u32));
+    let in_range = timeline.weight_of(&range) / all;
+
+    let marks = outcomes.values().flat_map(|outcomes| &outcomes.marks);
+    let earlier = marks.filter(|(_, points)| among(points, &range).len() < points.len());
+    let known: HashSet<Mark> = earlier.map(|(mark, _)| *mark).collect();
+    let is_new = |failure: &&Failure| failure.is_new && !known.contains(&mark_of(failure));
+    let mut findings = Vec::new();
+    for ((service, scope), Outcomes { trials, marks }) in outcomes {
+        let Some(points) = marks.get(&Mark::Any).filter(|_| !matches!(scope, Scope::Operation(_)))
+        else {
+            continue;
+        };
+        let new_error = |point: &Point| timeline.failures(point).iter().find(is_new);
+        let new = among(points, &first.judged).iter().filter(|it| new_error(it).is_some());
+        let hurt = Vec::from_iter(new.filter(|point| !named.contains(point)).copied());
+        let Some(failure) = hurt.first().and_then(new_error) else { continue };
+        let is_likely = known.contains(&Mark::Any) || matches!(scope, Scope::Calls(_));
+        let singles = timeline.single_errors as f64 + SINGLE_ERRORS_MIN[usize::from(is_likely)];
+        let new_groups = singles * in_range / (1.0 - in_range);
+        let by_chance = new_groups * in_range.powi(hurt.len() as i32 - 1);
+        if by_chance <= RARE_BY_CHANCE_MAX {
+            let marks = Marks::new(timeline, &hurt, Trials::Of(trials));
+            let rise = Rise {
+                evidence: -by_chance.max(f64::MIN_POSITIVE).ln(),
+                during: marks.share(&(hurt[0].request..first.judged.end)),
+                hurt: hurt.clone(),
+                began: hurt[0].request,
+                baseline: first.baseline.clone(),
+                ..Rise::default()
+            };
+            let symptom =
+                Symptom::Errors { kind: failure.kind, statement: Some(failure.statement) };
+            let finding = Finding::of((*service, Name::NONE), symptom, &marks, rise, 0.0);
+            findings.push(Finding { is_rare: true, ..finding });
+        }
+    }
+    findings.sort_by_key(|finding| finding.rise.began);
+    findings
 }

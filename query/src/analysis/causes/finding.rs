@@ -1,11 +1,19 @@
-//! Defines what the tests of the signals find.
+//! Defines what the tests of the series find, and who is blamed for it.
+
+use indexmap::IndexMap;
 
 use super::names::Name;
-use super::request::{FailureKind, Step};
-use super::rise::{Marks, Rise, Trials, among};
-use super::timeline::{Comparison, Point};
+use super::request::{Failure, FailureKind, Step};
+use super::rise::{Marks, Rise, among};
+use super::rows::{CallKey, Measure};
+use super::timeline::{Comparison, Point, Timeline};
 
-/// One thing that has changed in one service.
+/// So many requests without the symptom are enough to compare fields.
+const SPARED_MIN: usize = 20;
+/// The probability of a culprit that no row names, such as a service that has fallen silent.
+const INFERRED_PROBABILITY: f64 = 0.8;
+
+/// One thing that has changed, as one service has recorded it.
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
     pub(crate) service: Name,
@@ -14,19 +22,21 @@ pub(crate) struct Finding {
     pub(crate) rise: Rise,
     /// The evidence, weighted by how bad the symptom is.
     pub(crate) score: f64,
-    /// Whether it counts only together with other findings of its service.
-    pub(crate) is_hint: bool,
+    /// Whether it is a new error that is too rare for a rise of a share.
+    pub(crate) is_rare: bool,
     /// Requests without the symptom: of the same time if there are enough, else of the baseline.
     pub(crate) spared: Vec<Point>,
     /// Those of the baseline.
     pub(crate) earlier: Vec<Point>,
+    pub(crate) blame: Blame,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Symptom {
-    /// A measure is far above its usual values. Both are medians.
-    Slow { measure: Measure, usual: i64, now: i64 },
-    /// Without a statement, the errors of the service have risen together.
+    /// A measure is far above its usual values. Both are medians. The value of a hurt point is its
+    /// lost time.
+    Slow { measure: Measure, level: Level, usual: i64, now: i64 },
+    /// Without a statement, different errors have risen together.
     Errors { kind: FailureKind, statement: Option<Name> },
     /// Calls to the service leave no record in it.
     Unanswered,
@@ -39,58 +49,145 @@ pub(crate) enum Symptom {
     Surge { factor: f64 },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Measure {
-    OwnTime,
-    /// The duration that a log without ids states.
-    Stated,
-    /// The duration of a call that no visit answers.
-    OutsideCall(Name),
-    /// The time of a call from this service, outside of the callee.
-    Gap(Name),
-    /// The time from a message of this service to its consumer.
-    Queue(Name),
-    /// The number of calls of a visit.
-    Calls,
+/// How far a value is above the usual ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Level {
+    /// Clearly above the median.
+    Shifted,
+    Outlier,
+    /// Several times an outlier.
+    Far,
 }
 
-/// So many requests without the symptom are enough to compare fields.
-const SPARED_MIN: usize = 20;
+/// What can be at fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Culprit {
+    Service(Name),
+    /// A database, a cache, a queue, a model or a partner.
+    Target(Name),
+    /// The product behind several queues.
+    Broker(Name),
+    Zone(Name),
+    Machine(Name),
+    Customer(Name),
+}
+
+impl Culprit {
+    pub(crate) fn name(self) -> Name {
+        match self {
+            Culprit::Service(name)
+            | Culprit::Target(name)
+            | Culprit::Broker(name)
+            | Culprit::Zone(name)
+            | Culprit::Machine(name)
+            | Culprit::Customer(name) => name,
+        }
+    }
+}
+
+/// Who is at fault for a finding.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Blame {
+    pub(crate) culprit: Culprit,
+    /// The only version of a service with the fault, or the one that it began with.
+    pub(crate) version: Name,
+    /// Its only instance with the fault.
+    pub(crate) instance: Name,
+    /// The culprit sends so many times its usual requests or calls. It is infinite for a new one.
+    pub(crate) load: Option<f64>,
+    /// That it is the culprit, if the finding is true.
+    pub(crate) probability: f64,
+    /// Another culprit that explains the same rows nearly as well.
+    pub(crate) rival: Option<Culprit>,
+}
+
+impl Blame {
+    pub(crate) fn inferred(culprit: Culprit) -> Blame {
+        Blame {
+            culprit,
+            version: Name::NONE,
+            instance: Name::NONE,
+            load: None,
+            probability: INFERRED_PROBABILITY,
+            rival: None,
+        }
+    }
+}
 
 impl Finding {
-    pub(crate) fn of(
-        (service, operation): (Name, Name),
-        symptom: Symptom,
-        (marks, rise): (Marks<'_>, Rise),
-        weight: f64,
-    ) -> Finding {
-        let trials = if let Trials::Of(trials) = marks.trials { trials } else { &[] };
-        let spared_among = |requests| -> Vec<Point> {
-            let has_mark =
-                |it: &Point| !among(marks.marks, &(it.request..it.request + 1)).is_empty();
-            among(trials, &requests).iter().copied().filter(|it| !has_mark(it)).collect()
-        };
-        let last = rise.hurt.last().map_or(0, |last| last.request);
-        let (mut spared, earlier) =
-            (spared_among(rise.began..last), spared_among(rise.baseline.clone()));
-        if spared.len() < SPARED_MIN.max(rise.hurt.len() / 4) {
-            spared = earlier.clone();
-        }
+    /// A finding that is blamed on its own service.
+    pub(crate) fn new(service: Name, symptom: Symptom, rise: Rise, score: f64) -> Finding {
         Finding {
             service,
-            operation,
+            operation: Name::NONE,
             symptom,
-            score: rise.evidence * weight,
             rise,
-            is_hint: false,
-            spared,
-            earlier,
+            score,
+            is_rare: false,
+            spared: Vec::new(),
+            earlier: Vec::new(),
+            blame: Blame::inferred(Culprit::Service(service)),
         }
     }
 
-    /// How many requests of the sample it has hurt.
-    fn added(&self) -> f64 {
-        self.rise.hurt.len() as f64 * self.rise.added_share()
+    /// The finding of a rise among some marks.
+    pub(crate) fn of(
+        (service, operation): (Name, Name),
+        symptom: Symptom,
+        marks: &Marks<'_>,
+        rise: Rise,
+        severity: f64,
+    ) -> Finding {
+        let spared_among = |requests| -> Vec<Point> {
+            let has_mark =
+                |it: &Point| !among(marks.marks, &(it.request..it.request + 1)).is_empty();
+            let trials = among(marks.trial_points(), &requests);
+            trials.iter().copied().filter(|it| !has_mark(it)).collect()
+        };
+        let last = rise.hurt.last().map_or(0, |last| last.request);
+        let mut spared = spared_among(rise.began..last);
+        let earlier = spared_among(rise.baseline.clone());
+        if spared.len() < SPARED_MIN.max(rise.hurt.len() / 4) {
+            spared = earlier.clone();
+        }
+        let score = rise.evidence * severity;
+        Finding { operation, spared, earlier, ..Finding::new(service, symptom, rise, score) }
+    }
+
+    /// Its error in the last hurt request that has it.
+    pub(crate) fn failure<'t>(&self, timeline: &'t Timeline) -> Option<&'t Failure> {
+        let Symptom::Errors { kind, statement } = self.symptom else { return None };
+        let is_it =
+            |it: &&Failure| it.kind == kind && statement.is_none_or(|own| it.statement == own);
+        self.rise.hurt.iter().rev().find_map(|point| timeline.failures(point).iter().find(is_it))
+    }
+
+    /// The call for which its hurt visits wait most, compared with the earlier ones.
+    pub(crate) fn added_call(&self, timeline: &Timeline) -> Option<CallKey> {
+        let mut added: IndexMap<CallKey, f64, ahash::RandomState> = IndexMap::default();
+        for (points, sign) in [(&self.rise.hurt, 1.0), (&self.earlier, -1.0)] {
+            for point in points {
+                let calls =
+                    timeline.request(point).calls().filter(|it| it.0 == point.visit as usize);
+                for (.., call) in calls {
+                    let mean_ns = call.duration_ns as f64 / points.len() as f64;
+                    *added.entry(CallKey::of(call)).or_default() += sign * mean_ns;
+                }
+            }
+        }
+        let most = added.into_iter().max_by(|one, other| one.1.total_cmp(&other.1));
+        most.filter(|(_, added_ns)| *added_ns > 0.0).map(|(call, _)| call)
+    }
+
+    /// The requests from its first hurt one to its last.
+    pub(crate) fn window(&self) -> std::ops::Range<u32> {
+        let ends = self.rise.hurt.first().zip(self.rise.hurt.last());
+        ends.map_or(0..0, |(first, last)| first.request..last.request + 1)
+    }
+
+    /// How many requests it has hurt.
+    pub(crate) fn added(&self) -> f64 {
+        self.rise.during.marks * self.rise.added_share()
     }
 }
 
@@ -98,12 +195,8 @@ impl Finding {
 /// one shows clearly more of it.
 pub(crate) fn best_of(
     comparisons: &[Comparison],
-    test: impl FnMut(&Comparison) -> Option<Finding>,
+    test: impl FnMut((usize, &Comparison)) -> Option<Finding>,
 ) -> Option<Finding> {
-    let found = comparisons.iter().filter_map(test);
-    found.reduce(
-        |newer, older| {
-            if newer.is_hint || older.added() > 1.25 * newer.added() { older } else { newer }
-        },
-    )
+    let found = comparisons.iter().enumerate().filter_map(test);
+    found.reduce(|newer, older| if older.added() > 1.25 * newer.added() { older } else { newer })
 }

@@ -1,29 +1,55 @@
 //! Finds the causes of a change in requests that were read.
+//!
+//! 1. [`rows`] cuts the requests into pieces, and puts like pieces into series.
+//! 2. [`delays`], [`errors`], [`steps`] and [`traffic`] find the series that have become worse.
+//! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, and [`load`] whether
+//!    more requests do.
+//! 4. [`incidents`] joins the findings of one fault, and ranks the faults by their [`harm`].
 
 mod blame;
+mod callees;
+mod delays;
 mod errors;
 mod finding;
+mod harm;
+mod incidents;
+mod labels;
+mod load;
 mod names;
 mod request;
 mod rise;
-mod slow;
+mod rows;
 mod steps;
 mod timeline;
 mod traffic;
 
-pub(crate) use blame::{Suspect, suspects};
-pub(crate) use finding::{Finding, Measure, Symptom};
+pub(crate) use finding::{Blame, Culprit, Finding, Symptom};
+pub(crate) use incidents::Incident;
 pub(crate) use names::{Name, Names};
 pub(crate) use request::{
-    Failure, FailureKind, RecordKey, Request, RequestNode, Step, Visit, visits,
+    Failure, FailureKind, Process, RecordKey, Request, RequestNode, Step, Visit, visits,
 };
+pub(crate) use rise::Share;
+pub(crate) use rows::{CallKey, Measure};
 pub(crate) use timeline::{Comparison, Periods, Point, REQUESTS_MIN, Timeline};
 
-/// What has changed in the services.
-pub(crate) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
-    let mut findings = slow::findings(timeline, comparisons);
-    findings.extend(errors::findings(timeline, comparisons));
-    findings.extend(comparisons.first().into_iter().flat_map(|it| steps::findings(timeline, it)));
-    findings.extend(traffic::findings(timeline, comparisons.first()));
-    findings
+/// The incidents, the most harmful first. `confirm` may drop or change a silence.
+pub(crate) fn incidents<E>(
+    timeline: &Timeline,
+    comparisons: &[Comparison],
+    confirm: &mut dyn FnMut(Finding) -> Result<Option<Finding>, E>,
+) -> Result<Vec<Incident>, E> {
+    let first = comparisons.first();
+    let table = rows::Table::of(timeline, first);
+    let mut findings = errors::findings(timeline, comparisons);
+    findings.extend(delays::findings(timeline, &table, comparisons));
+    findings.extend(first.into_iter().flat_map(|first| steps::findings(timeline, first)));
+    for finding in traffic::findings(timeline, first) {
+        findings.extend(confirm(finding)?);
+    }
+    findings.sort_by(|one, other| other.score.total_cmp(&one.score));
+    blame::assign(timeline, &table, &mut findings);
+    steps::blame(&mut findings);
+    load::assign(timeline, &table, &mut findings);
+    Ok(incidents::of(timeline, findings))
 }

@@ -47,6 +47,18 @@ impl Names {
         &self.texts[name.0 as usize]
     }
 
+    /// The name of a target. It also numbers the first word, which is the product.
+    pub(crate) fn target(&mut self, name: &str) -> Name {
+        self.of(name.split(' ').next().unwrap_or_default());
+        self.of(name)
+    }
+
+    /// The product of a [`Names::target`].
+    pub(crate) fn first_word(&self, name: Name) -> Name {
+        let word = self.text(name).split(' ').next().unwrap_or_default();
+        Name(self.texts.get_index_of(word).unwrap_or(0) as u32)
+    }
+
     /// The name of a span without its ids: `GET /orders/<id>`.
     pub(crate) fn operation(&mut self, name: &str) -> Name {
         self.of(&operation_of(name))

@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-use needle_storage::model::{RecordId, SpanKind, UnixNanos};
+use needle_storage::model::{RecordId, SpanId, SpanKind, UnixNanos};
 
 use super::names::Name;
+use crate::response::TargetKind;
 
 /// A stored record.
 pub(crate) type RecordKey = (RecordId, UnixNanos);
@@ -27,10 +28,16 @@ pub(crate) struct RequestNode {
     pub(crate) record: RecordKey,
     /// Whether that record matches the query.
     pub(crate) is_match: bool,
-    /// The version and the instance of the service.
-    pub(crate) instance: Name,
-    /// The address that a call goes to.
-    pub(crate) peer: Name,
+    pub(crate) process: Process,
+    /// What it calls.
+    pub(crate) target: Name,
+    pub(crate) target_kind: Option<TargetKind>,
+    /// The pattern of its SQL.
+    pub(crate) statement: Name,
+    /// Whether another instrumentation has recorded it too.
+    pub(crate) is_duplicate: bool,
+    /// The id of a producer span, or the one that a consumer span links to.
+    pub(crate) message: Option<SpanId>,
     /// What the status of its span or its response says.
     pub(crate) failure: Option<Failure>,
     /// The time and the step of each log.
@@ -38,11 +45,28 @@ pub(crate) struct RequestNode {
     pub(crate) logged_errors: Vec<Failure>,
 }
 
+/// Where a service runs. Each part may be unknown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Process {
+    pub(crate) instance: Name,
+    pub(crate) version: Name,
+    pub(crate) zone: Name,
+    pub(crate) machine: Name,
+}
+
 /// An error that a record reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
     pub(crate) statement: Name,
     pub(crate) kind: FailureKind,
+    /// The status of its HTTP response.
+    pub(crate) code: Option<u16>,
+    /// Whether it says that something took too long, or had no capacity left.
+    pub(crate) is_overload: bool,
+    /// Whether a rejection has made the caller fail.
+    pub(crate) is_fatal: bool,
+    /// Whether no error of the times before the range has its group.
+    pub(crate) is_new: bool,
     pub(crate) record: RecordKey,
     /// Whether that record matches the query.
     pub(crate) is_match: bool,
@@ -65,10 +89,16 @@ pub(crate) enum FailureKind {
 pub(crate) struct Request {
     /// The id that opens its journey; empty for a log without ids.
     pub(crate) id: Box<str>,
+    /// In a sample, a time within the stretch that it stands for.
     pub(crate) time: UnixNanos,
     pub(crate) duration_ns: i64,
-    /// How many requests it stands for in a sample.
+    /// How many requests it stands for, with itself.
     pub(crate) weight: f32,
+    /// If these were counted one by one: the time of each, and the hash of its id.
+    pub(crate) counted: Vec<(UnixNanos, Option<u64>)>,
+    pub(crate) customer: Name,
+    /// Whether it is a poll or a job, which is judged but counts as no request.
+    pub(crate) is_background: bool,
     /// Whether records of it may still arrive, so that nothing counts as missing.
     pub(crate) is_arriving: bool,
     /// Callers come before their callees.
@@ -80,6 +110,27 @@ impl Request {
     pub(crate) fn has_id(&self) -> bool {
         !self.id.is_empty()
     }
+
+    /// Whether it has spans. Without them, the time of a service includes that of its calls.
+    pub(crate) fn is_traced(&self) -> bool {
+        self.visits.iter().any(|visit| visit.is_span)
+    }
+
+    /// Its calls that succeeded, each with its visit and its callee.
+    pub(crate) fn calls(&self) -> impl Iterator<Item = (usize, Name, &Call)> {
+        let all = self.visits.iter().enumerate().flat_map(|(at, visit)| {
+            let to_it = visit.caller.zip(visit.call.as_ref()).filter(|(_, call)| !call.is_message);
+            let to_it = to_it.map(|(caller, call)| (caller as usize, visit.service, call));
+            let outside = visit.outside_calls.iter().map(move |call| (at, Name::NONE, call));
+            to_it.into_iter().chain(outside)
+        });
+        all.filter(|(.., call)| call.failure.is_none())
+    }
+
+    /// A visit and those above it, the nearest first.
+    pub(crate) fn above(&self, visit: u32) -> impl Iterator<Item = u32> {
+        std::iter::successors(Some(visit), |visit| self.visits[*visit as usize].caller)
+    }
 }
 
 /// What one service did for one call.
@@ -88,7 +139,7 @@ pub(crate) struct Visit {
     pub(crate) service: Name,
     /// None if the service only logs.
     pub(crate) operation: Name,
-    pub(crate) instance: Name,
+    pub(crate) process: Process,
     pub(crate) caller: Option<u32>,
     /// The caller's span.
     pub(crate) call: Option<Call>,
@@ -103,11 +154,15 @@ pub(crate) struct Visit {
     /// Each once, in the order of their first occurrence.
     pub(crate) steps: Vec<Step>,
     pub(crate) calls: u32,
-    /// The calls that no visit answers, such as those to a database.
+    /// The producer span that it links to.
+    pub(crate) link: Option<SpanId>,
+    /// Its messages, and the calls that no visit answers, such as those to a database.
     pub(crate) outside_calls: Vec<Call>,
     /// Its errors, except those that pass on the failure of a callee.
     pub(crate) failures: Vec<Failure>,
     pub(crate) has_failed: bool,
+    /// Whether the status of its span or of its response is a failure, and no rejection.
+    pub(crate) has_broken: bool,
 }
 
 /// A span in which a service waits for another one, or sends it a message.
@@ -115,7 +170,12 @@ pub(crate) struct Visit {
 pub(crate) struct Call {
     /// Its label.
     pub(crate) name: Name,
-    pub(crate) peer: Name,
+    pub(crate) target: Name,
+    pub(crate) target_kind: Option<TargetKind>,
+    pub(crate) statement: Name,
+    /// The id of the span of a message.
+    pub(crate) message: Option<SpanId>,
+    pub(crate) is_answered: bool,
     pub(crate) record: RecordKey,
     pub(crate) is_match: bool,
     pub(crate) is_message: bool,
@@ -148,34 +208,46 @@ struct Work {
     has_failed_callee: bool,
 }
 
+/// A received ancestor of a node.
+#[derive(Clone, Copy)]
+struct Ancestor {
+    node: usize,
+    visit: usize,
+    /// The call to a database or a model that it is a part of, or else itself.
+    call: usize,
+}
+
 /// The visits of a tree whose nodes are in pre-order.
 pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
-    let (mut visits, mut works): (Vec<Visit>, Vec<Work>) = Default::default();
-    // The received ancestors of a node, each with its visit.
-    let mut above: Vec<(usize, usize)> = Vec::new();
+    let mut visits: Vec<Visit> = Vec::new();
+    let mut works: Vec<Work> = Vec::new();
+    let mut above: Vec<Ancestor> = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
-        above.truncate(above.partition_point(|(other, _)| nodes[*other].depth < node.depth));
-        if node.is_missing {
+        above.truncate(above.partition_point(|other| nodes[other.node].depth < node.depth));
+        if node.is_missing || node.is_duplicate && node.logs.is_empty() {
             continue;
         }
         let is_entry = matches!(node.kind, SpanKind::SERVER | SpanKind::CONSUMER);
         let parent = above.last().copied();
+        let mut call = at;
         let number = match parent {
-            Some((parent, visit)) if nodes[parent].service == node.service && !is_entry => {
-                let work = &mut works[visit];
+            Some(parent) if nodes[parent.node].service == node.service && !is_entry => {
+                let work = &mut works[parent.visit];
                 work.steps.extend(
                     node.name.is_some().then_some((node.time.start, Step::Span(node.step))),
                 );
-                if is_call(node) {
+                if is_transport(node, &nodes[parent.call]) {
+                    call = parent.call;
+                } else if is_call(node) && !node.is_duplicate {
                     work.calls.push((at, false));
                 }
-                visit
+                parent.visit
             }
             _ => {
                 let mut visit = Visit::of(node);
-                if let Some((parent, caller)) = parent {
+                if let Some(Ancestor { visit: caller, call, .. }) = parent {
                     visit.caller = Some(caller as u32);
-                    visit.call = works[caller].add_callee((parent, &nodes[parent]), node);
+                    visit.call = works[caller].add_callee((call, &nodes[call]), node);
                 }
                 let calls = Vec::from_iter(is_call(node).then_some((at, false)));
                 works.push(Work { time: node.time.clone(), calls, ..Work::default() });
@@ -187,26 +259,56 @@ pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
         works[number].steps.extend(node.logs.iter().map(|(time, step)| (*time, Step::Log(*step))));
         visit.failures.extend(node.failure.filter(|_| !is_call(node)));
         visit.failures.extend(&node.logged_errors);
-        above.push((at, number));
+        above.push(Ancestor { node: at, visit: number, call });
     }
     for number in (0..visits.len()).rev() {
         let visit = &mut visits[number];
         let tells_caller = visit.finish(std::mem::take(&mut works[number]), nodes);
-        if let Some(caller) = visit.caller {
-            works[caller as usize].has_failed_callee |= tells_caller;
+        if let Some(caller) = visit.caller.filter(|_| tells_caller) {
+            works[caller as usize].has_failed_callee = true;
         }
     }
+    mark_fatal_rejections(&mut visits);
     visits
 }
 
-fn is_call(node: &RequestNode) -> bool {
-    matches!(node.kind, SpanKind::CLIENT | SpanKind::PRODUCER)
+/// Marks the rejections that a caller has answered with a failure of its own.
+fn mark_fatal_rejections(visits: &mut [Visit]) {
+    for number in 0..visits.len() {
+        let is_fatal = visits[number].caller.is_some_and(|it| visits[it as usize].has_broken);
+        let visit = &mut visits[number];
+        let is_rejection = |failure: &&mut Failure| failure.is_rejection();
+        visit.failures.iter_mut().filter(is_rejection).for_each(|it| it.is_fatal = is_fatal);
+        let of_calls = visit.outside_calls.iter_mut().filter_map(|call| call.failure.as_mut());
+        of_calls.filter(is_rejection).for_each(|failure| failure.is_fatal = visit.has_broken);
+    }
 }
 
-fn call_of(node: &RequestNode) -> Call {
+impl Failure {
+    /// Whether a response has a status of 4xx.
+    pub(crate) fn is_rejection(&self) -> bool {
+        self.kind != FailureKind::Logged && self.code.is_some_and(|code| code < 500)
+    }
+}
+
+fn is_call(node: &RequestNode) -> bool {
+    matches!(node.kind, SpanKind::CLIENT | SpanKind::PRODUCER) || node.target.is_some()
+}
+
+/// Whether a node is the HTTP request by which the client of a database or a model makes a call.
+fn is_transport(node: &RequestNode, call: &RequestNode) -> bool {
+    let is_system = |it: &RequestNode| it.target_kind.is_some_and(|it| it != TargetKind::Endpoint);
+    is_system(call) && !is_system(node)
+}
+
+fn call_of(node: &RequestNode, is_answered: bool) -> Call {
     Call {
         name: node.step,
-        peer: node.peer,
+        target: node.target,
+        target_kind: node.target_kind,
+        statement: node.statement,
+        message: node.message,
+        is_answered,
         record: node.record,
         is_match: node.is_match,
         is_message: node.kind == SpanKind::PRODUCER,
@@ -228,7 +330,8 @@ impl Work {
         callee: &RequestNode,
     ) -> Option<Call> {
         self.steps.push((callee.time.start, Step::Callee(callee.service)));
-        self.waits.push(callee.time.clone());
+        // Nobody waits for the consumer of a message.
+        self.waits.extend((callee.kind != SpanKind::CONSUMER).then(|| callee.time.clone()));
         // A span without a kind is a call if it has a callee, unless it is the visit itself.
         let is_inner = parent.name.is_some() && parent.time != self.time;
         match self.calls.iter_mut().rev().find(|(call, _)| *call == at) {
@@ -236,23 +339,25 @@ impl Work {
             None if is_inner && parent.kind == SpanKind::default() => self.calls.push((at, true)),
             None => return None,
         }
-        let call = call_of(parent);
-        let gap_ns = match call.is_message || callee.kind == SpanKind::CONSUMER {
+        let call = call_of(parent, true);
+        let is_message = call.is_message || callee.kind == SpanKind::CONSUMER;
+        let gap_ns = match is_message {
             true => length(&(parent.time.end..callee.time.start)),
             false => (call.duration_ns - length(&callee.time)).max(0),
         };
-        Some(Call { gap_ns, ..call })
+        Some(Call { gap_ns, is_message, ..call })
     }
 }
 
 impl Visit {
     pub(crate) fn of(node: &RequestNode) -> Visit {
-        let RequestNode { service, name, instance, record, is_span, is_match, .. } = *node;
+        let RequestNode { service, name, process, record, is_span, is_match, .. } = *node;
         let duration_ns = length(&node.time);
         Visit {
             service,
             operation: name,
-            instance,
+            process,
+            link: node.message.filter(|_| node.kind == SpanKind::CONSUMER),
             record,
             is_span,
             is_match,
@@ -275,12 +380,14 @@ impl Visit {
         self.steps =
             steps.collect::<indexmap::IndexSet<_, ahash::RandomState>>().into_iter().collect();
         self.calls = work.calls.len() as u32;
-        let outside = work.calls.iter().filter(|(_, is_answered)| !is_answered);
-        self.outside_calls = outside.map(|(at, _)| call_of(&nodes[*at])).collect();
+        let calls = work.calls.iter().map(|(at, is_answered)| call_of(&nodes[*at], *is_answered));
+        self.outside_calls = calls.filter(|call| call.is_message || !call.is_answered).collect();
 
         let of_caller = self.call.and_then(|call| call.failure);
         let is_status = |failure: &Failure| failure.kind != FailureKind::Logged;
-        let tells_caller = of_caller.is_some() || self.failures.iter().any(is_status);
+        let waits = self.call.is_none_or(|call| !call.is_message);
+        let tells_caller = waits && (of_caller.is_some() || self.failures.iter().any(is_status));
+        self.has_broken = self.failures.iter().any(|it| it.kind == FailureKind::Status);
         self.has_failed = of_caller.is_some() || !self.failures.is_empty();
         let has_failed_call = self.outside_calls.iter().any(|call| call.failure.is_some());
         if work.has_failed_callee || has_failed_call {

@@ -1,8 +1,10 @@
 //! Tests whether the share of requests with some mark has risen, and finds when it did.
 //!
 //! The *evidence* is the logarithm of the likelihood ratio of "two shares" against "one share",
-//! which is half the G statistic (Sokal and Rohlf, Biometry, chapter 17).
+//! which is half the G statistic (Sokal and Rohlf, Biometry, chapter 17). In a sample, shares
+//! are by weight, and the evidence is that of the requests that were read.
 
+use std::cell::OnceCell;
 use std::ops::Range;
 
 use super::timeline::{Comparison, Point, Timeline};
@@ -18,8 +20,8 @@ const MARKS_MIN: usize = 2;
 /// A symptom is frequent if its share rises by this much, in so large a part of the range.
 const FREQUENT_RISE: f64 = 0.03;
 const FREQUENT_PART: f64 = 0.25;
-/// The least severity of a symptom that all requests have.
-const SEVERITY_OF_ALL: f64 = 0.75;
+/// The least severity of a symptom that all requests have: in a part of the range, and in all of it.
+const SEVERITY_OF_ALL: [f64; 2] = [0.75, 1.2];
 /// An older baseline differs more by itself, so it needs more evidence and a larger rise.
 const OLDER_EVIDENCE_MIN: f64 = 16.0;
 const OLDER_RISE_FACTOR: f64 = 4.0;
@@ -28,6 +30,13 @@ const PART_BORDERS: usize = 32;
 /// A share must grow by this factor, or else by `LARGE_RISE`.
 const FACTOR_MIN: f64 = 3.0;
 const LARGE_RISE: f64 = 0.3;
+/// So many hurt requests are felt in a range of any size.
+const MANY_REQUESTS: f64 = 100.0;
+/// If the requests per second fall to this share, a sampler may have dropped the good ones. Then
+/// the marks per second must rise too: by this factor, and with this evidence.
+const FALLEN_RATE: f64 = 0.7;
+const RATE_FACTOR_MIN: f64 = 2.0;
+const RATE_EVIDENCE_MIN: f64 = 3.0;
 /// The marks of one moment may all be due to one pause of a process.
 const MOMENT_NS: u64 = 1_000_000_000;
 /// Most marks of a trouble that must last are spread over this time.
@@ -63,7 +72,7 @@ pub(crate) enum Trials<'a> {
 pub(crate) struct Floor {
     /// The rise of the share while the trouble lasts.
     pub(crate) rise: f64,
-    /// The same over the whole range.
+    /// The same over the whole range, unless many requests are hurt.
     pub(crate) rise_in_range: f64,
     /// Whether a short burst is no trouble.
     pub(crate) must_last: bool,
@@ -90,12 +99,24 @@ pub(crate) struct Share {
     pub(crate) trials: f64,
 }
 
+impl std::ops::AddAssign for Share {
+    fn add_assign(&mut self, other: Share) {
+        self.marks += other.marks;
+        self.trials += other.trials;
+    }
+}
+
 impl Share {
     pub(crate) fn value(self) -> f64 {
-        self.marks / self.trials.max(1.0)
+        if self.trials > 0.0 { self.marks / self.trials } else { 0.0 }
     }
 
-    fn log_likelihood(self) -> f64 {
+    /// The same share of one in so many requests.
+    fn sampled(self, unit: f64) -> Share {
+        Share { marks: self.marks / unit, trials: self.trials / unit }
+    }
+
+    pub(crate) fn log_likelihood(self) -> f64 {
         let term = |count: f64| if count > 0.0 { count * (count / self.trials).ln() } else { 0.0 };
         term(self.marks) + term(self.trials - self.marks)
     }
@@ -134,29 +155,134 @@ impl Rise {
     }
 }
 
-/// The requests with a mark, among those that could have it.
-#[derive(Clone, Copy)]
-pub(crate) struct Marks<'a> {
-    pub(crate) timeline: &'a Timeline,
-    pub(crate) marks: &'a [Point],
-    pub(crate) trials: Trials<'a>,
+/// Ascending points, with the sums of their weights.
+struct Weighted<'a> {
+    points: &'a [Point],
+    /// For each point and for the end, the sums before it.
+    sums: Vec<Weights>,
 }
 
-impl Marks<'_> {
+/// The sums of some weights and of their squares.
+#[derive(Clone, Copy, Default)]
+struct Weights {
+    sum: f64,
+    squares: f64,
+}
+
+impl Weights {
+    fn with(self, weight: f64) -> Weights {
+        Weights { sum: self.sum + weight, squares: self.squares + weight * weight }
+    }
+
+    /// The number of requests that count as one that was read. Unequal weights make it larger
+    /// (Kish, Survey Sampling, 1965: the effective sample size).
+    fn unit(self) -> f64 {
+        (self.squares / self.sum).max(1.0)
+    }
+}
+
+impl<'a> Weighted<'a> {
+    fn of(timeline: &Timeline, points: &'a [Point]) -> Weighted<'a> {
+        let sums = points.iter().scan(Weights::default(), |sums, point| {
+            *sums = sums.with(timeline.weight(point));
+            Some(*sums)
+        });
+        Weighted { points, sums: std::iter::once(Weights::default()).chain(sums).collect() }
+    }
+
+    fn among(&self, requests: &Range<u32>) -> Weights {
+        let before = |request| self.sums[self.points.partition_point(|it| it.request < request)];
+        let [first, last] = [requests.start, requests.end.max(requests.start)].map(before);
+        Weights { sum: last.sum - first.sum, squares: last.squares - first.squares }
+    }
+}
+
+/// The [unit](Weights::unit) of some points.
+pub(crate) fn unit_of<'p>(timeline: &Timeline, points: impl Iterator<Item = &'p Point>) -> f64 {
+    points.fold(Weights::default(), |sums, point| sums.with(timeline.weight(point))).unit()
+}
+
+/// The requests with a mark, among those that could have it.
+pub(crate) struct Marks<'a> {
+    timeline: &'a Timeline,
+    pub(crate) marks: &'a [Point],
+    pub(crate) trials: Trials<'a>,
+    /// The marks and the trials. Most series have too few marks to need them.
+    weighted: OnceCell<[Weighted<'a>; 2]>,
+}
+
+impl<'a> Marks<'a> {
+    pub(crate) fn new(timeline: &'a Timeline, marks: &'a [Point], trials: Trials<'a>) -> Marks<'a> {
+        Marks { timeline, marks, trials, weighted: OnceCell::new() }
+    }
+
+    pub(crate) fn trial_points(&self) -> &'a [Point] {
+        if let Trials::Of(points) = self.trials { points } else { &[] }
+    }
+
+    fn weighted(&self) -> &[Weighted<'a>; 2] {
+        self.weighted.get_or_init(|| {
+            [self.marks, self.trial_points()].map(|it| Weighted::of(self.timeline, it))
+        })
+    }
+
+    /// The unit of the marks of some requests.
+    fn unit(&self, requests: &Range<u32>) -> f64 {
+        self.weighted()[0].among(requests).unit()
+    }
+
     pub(crate) fn share(&self, requests: &Range<u32>) -> Share {
+        let timeline = self.timeline;
+        let [marks, trials] = self.weighted();
         let trials = match self.trials {
-            Trials::Of(points) => among(points, requests).len() as f64,
+            Trials::Of(_) => trials.among(requests).sum,
             Trials::Time if requests.is_empty() => 0.0,
             Trials::Time => {
-                let (timeline, range) = (self.timeline, &self.timeline.periods.range);
-                let between = |from, to| (timeline.read_ns(to) - timeline.read_ns(from)) as f64;
-                let passed =
-                    between(timeline.time(requests.start), timeline.time(requests.end - 1));
-                requests.len() as f64
-                    + RANGE_TRIALS * passed / between(range.start, range.end).max(1.0)
+                let range = &timeline.periods.range;
+                let passed = timeline.time(requests.end - 1).since(timeline.time(requests.start));
+                let range_ns = range.end.since(range.start).max(1);
+                timeline.weight_of(requests) + RANGE_TRIALS * passed as f64 / range_ns as f64
             }
         };
-        Share { marks: among(self.marks, requests).len() as f64, trials }
+        let marks = marks.among(requests).sum;
+        Share { marks, trials: trials.max(marks) }
+    }
+
+    /// The units of the baseline: for requests that were not counted one by one, and for those
+    /// that were. The first is larger, because the counts find a request wherever it is.
+    fn baseline_units(&self, baseline: &Range<u32>) -> [f64; 2] {
+        let timeline = self.timeline;
+        let of = |points, is_counted: bool| {
+            let is_such = |it: &&Point| timeline.request(it).counted.is_empty() != is_counted;
+            unit_of(timeline, among(points, baseline).iter().filter(is_such))
+        };
+        let (usual, counted) = match self.trials {
+            Trials::Of(points) => (of(points, false), of(points, true)),
+            Trials::Time => {
+                (timeline.weight_of(baseline) / baseline.len() as f64, of(self.marks, true))
+            }
+        };
+        let was_counted = timeline.time(baseline.start) >= timeline.counted_from;
+        [usual, if was_counted { counted } else { usual }]
+    }
+
+    /// Whether more marks occur per second, and not only fewer requests without one.
+    fn has_risen_in_time(&self, [baseline, part]: [&Range<u32>; 2]) -> bool {
+        let unit = self.unit(part);
+        let [(usual, usual_s), (during, during_s)] =
+            [baseline, part].map(|it| (self.share(it), self.timeline.seconds(it)));
+        if during.trials / during_s >= FALLEN_RATE * usual.trials / usual_s {
+            return true;
+        }
+        // Each second counts as so many trials that marks are rare among them.
+        let in_time = |share: Share, seconds: f64| Share { trials: seconds * 1e6, ..share };
+        let usual = in_time(usual, usual_s).sampled(unit);
+        let during = in_time(during, during_s).sampled(unit);
+        let choice = (self.timeline.seconds(&self.timeline.within(&self.timeline.periods.range))
+            / during_s)
+            .ln();
+        during.value() >= RATE_FACTOR_MIN * usual.value()
+            && usual.evidence_of(during) >= RATE_EVIDENCE_MIN + choice.max(0.0)
     }
 
     /// The rise in the judged requests or in a part of them, if it is certain and large enough. A
@@ -168,13 +294,18 @@ impl Marks<'_> {
         severity: f64,
     ) -> Option<Rise> {
         let Comparison { baseline, judged, is_older, .. } = comparison;
-        let (usual, marks) = (self.share(baseline), among(self.marks, judged));
+        let marks = Some(among(self.marks, judged)).filter(|marks| marks.len() >= MARKS_MIN)?;
+        let usual = self.share(baseline);
+        let units = self.baseline_units(baseline);
+        let is_sampled = |it: &&Point| self.timeline.request(it).counted.is_empty();
+        let sampled = Vec::from_iter(marks.iter().filter(is_sampled).copied());
+        let sampled = Weighted::of(self.timeline, &sampled);
         let (least, rise_min, severity) = match is_older {
             true => (OLDER_EVIDENCE_MIN, floor.rise * OLDER_RISE_FACTOR, 1.0),
             false => (floor.evidence, floor.rise, severity),
         };
         let at_best = Share { marks: marks.len() as f64, trials: marks.len() as f64 };
-        if marks.len() < MARKS_MIN || usual.evidence_of(at_best) * severity < least {
+        if usual.sampled(units[0].min(units[1])).evidence_of(at_best) * severity < least {
             return None;
         }
         let all = self.share(judged).trials;
@@ -183,13 +314,18 @@ impl Marks<'_> {
             let during = self.share(&part);
             let (rise, of_all) = (during.value() - usual.value(), during.trials / all);
             let is_large = during.value() >= FACTOR_MIN * usual.value() || rise >= LARGE_RISE;
-            let is_felt = is_large && rise >= rise_min && rise * of_all >= floor.rise_in_range;
+            let is_many = rise * during.trials >= MANY_REQUESTS;
+            let is_felt = rise >= rise_min && (is_many || rise * of_all >= floor.rise_in_range);
             let choice = if part == *judged { 0.0 } else { EVIDENCE_OF_PART - of_all.ln() };
-            let evidence = usual.evidence_of(during) - choice - floor.of_many;
+            let are_counted = sampled.among(&part).sum < during.marks / 2.0;
+            let usual_read = usual.sampled(units[usize::from(are_counted)]);
+            let evidence =
+                usual_read.evidence_of(during.sampled(self.unit(&part))) - choice - floor.of_many;
             let is_frequent = rise >= FREQUENT_RISE && of_all >= FREQUENT_PART;
             let severity = if is_frequent { severity } else { severity.min(1.0) };
-            let counted = evidence * severity.max(SEVERITY_OF_ALL * rise);
-            (is_felt && counted >= least).then_some((evidence, counted, part))
+            let counted =
+                evidence * severity.max(SEVERITY_OF_ALL[usize::from(part == *judged)] * rise);
+            (is_large && is_felt && counted >= least).then_some((evidence, counted, part))
         };
         let step = marks.len().div_ceil(PART_BORDERS);
         let parts = marks.iter().step_by(step).flat_map(|first| {
@@ -200,25 +336,24 @@ impl Marks<'_> {
         let mut found = Vec::from_iter([judged.clone()].into_iter().chain(parts).filter_map(test));
         found.sort_by(|one, other| other.0.total_cmp(&one.0));
         let (evidence, _, part) = found.into_iter().find(|(_, counted, part)| {
-            !floor.must_last || counted * self.lasting_share(among(marks, part)) >= least
+            let lasts = || counted * self.lasting_share(among(marks, part)) >= least;
+            (!floor.must_last || lasts()) && self.has_risen_in_time([baseline, part])
         })?;
-        let during = self.share(&part);
-        let Extent { began, ended, hurt, of_bursts } =
-            Extent::of(self, comparison, &part, (usual, during));
-        let (during, recurs) = (of_bursts.unwrap_or(during), of_bursts.is_some());
-        let (baseline, is_by_time) = (baseline.clone(), matches!(self.trials, Trials::Time));
+        let stretches = Stretches::new(self, self.unit(&part), [usual, self.share(&part)]);
+        let Extent { began, ended, hurt, during, recurs } = stretches.extent(comparison, &part);
+        let baseline = baseline.clone();
+        let is_by_time = matches!(self.trials, Trials::Time);
         Some(Rise { evidence, usual, during, hurt, began, ended, baseline, is_by_time, recurs })
     }
 
     /// How much of the evidence of some marks counts, if those of one moment count as one.
     fn lasting_share(&self, marks: &[Point]) -> f64 {
-        let request = |point: &Point| &self.timeline.requests[point.request as usize];
+        let time = |point: &Point| self.timeline.request(point).visits[0].record.1;
         let outer = marks.len() / 8;
-        let (first, last) = (request(&marks[outer]), request(&marks[marks.len() - 1 - outer]));
-        let moment = |point: &Point| request(point).time.0 / MOMENT_NS;
-        let moments = marks.chunk_by(|one, next| moment(one) == moment(next));
-        let moments: f64 = moments.map(|same| f64::from(request(&same[0]).weight)).sum();
-        if last.time.since(first.time) < LASTING_NS { 0.0 } else { moments / marks.len() as f64 }
+        let lasted_ns = time(&marks[marks.len() - 1 - outer]).since(time(&marks[outer]));
+        let moments =
+            marks.chunk_by(|one, next| time(one).0 / MOMENT_NS == time(next).0 / MOMENT_NS);
+        if lasted_ns < LASTING_NS { 0.0 } else { moments.count() as f64 / marks.len() as f64 }
     }
 }
 
@@ -228,60 +363,66 @@ struct Extent {
     /// `None` if it may still last.
     ended: Option<u32>,
     hurt: Vec<Point>,
-    /// The share within its bursts, if it has several.
-    of_bursts: Option<Share>,
+    /// The share from its first request on, or within its bursts.
+    during: Share,
+    recurs: bool,
 }
 
 /// Finds the stretches of requests that a higher share explains better than the usual one, by a
 /// cumulative sum (Page, Biometrika 41 (1954), 100-115).
-struct Stretches<'a> {
-    marks: &'a Marks<'a>,
+struct Stretches<'m, 'a> {
+    marks: &'m Marks<'a>,
     /// The evidence of a request with the mark, and against one without.
     gain: f64,
     loss: f64,
+    /// The number of requests that count as one.
+    unit: f64,
 }
 
-impl Extent {
-    /// `part` has the strongest evidence.
-    fn of(
-        marks: &Marks<'_>,
-        comparison: &Comparison,
-        part: &Range<u32>,
-        (usual, during): (Share, Share),
-    ) -> Extent {
+impl<'m, 'a> Stretches<'m, 'a> {
+    fn new(marks: &'m Marks<'a>, unit: f64, [usual, during]: [Share; 2]) -> Self {
         let high = during.value().min(0.9).max((during.value() + usual.value()) / 2.0).min(0.999);
         let low = ((usual.marks + 0.5) / (usual.trials + 1.0)).min(high * 0.99);
-        let (gain, loss) = ((high / low).ln(), ((1.0 - low) / (1.0 - high)).ln());
-        let (stretches, judged) = (Stretches { marks, gain, loss }, &comparison.judged);
-        let best = stretches.best(comparison, part);
+        let gain = (high / low).ln();
+        let loss = ((1.0 - low) / (1.0 - high)).ln();
+        Stretches { marks, gain: gain / unit, loss: loss / unit, unit }
+    }
+
+    /// `part` has the strongest evidence.
+    fn extent(&self, comparison: &Comparison, part: &Range<u32>) -> Extent {
+        let Stretches { marks, gain, loss, .. } = *self;
+        let judged = &comparison.judged;
+        let best = self.best(comparison, part);
         let main = best.start.min(part.start).max(judged.start)..best.end.max(part.end);
-        let mut all = stretches.bursts(judged.start..main.start);
+        let mut all = self.bursts(judged.start..main.start);
         let began = all.first().map_or(best.start, |first| first.start);
         all.push(main.clone());
-        all.extend(stretches.bursts(main.end..judged.end));
+        all.extend(self.bursts(main.end..judged.end));
         let end = all.last().filter(|last| **last != main).map_or(best.end, |last| last.end);
         let after = marks.share(&(end..judged.end));
         let pauses = all.windows(2).map(|two| marks.share(&(two[0].end..two[1].start)).trials);
         let is_over = loss * (after.trials - after.marks) - gain * after.marks > EVIDENCE_MIN
             && after.trials > pauses.fold(0.0, f64::max);
-        let of_bursts = all.iter().map(|it| marks.share(it)).reduce(|sum, next| Share {
-            marks: sum.marks + next.marks,
-            trials: sum.trials + next.trials,
-        });
+        let recurs = all.len() > 1;
+        let shares = |all: &[Range<u32>]| {
+            let sum = |of: fn(Share) -> f64| all.iter().map(|it| of(marks.share(it))).sum();
+            Share { marks: sum(|it| it.marks), trials: sum(|it| it.trials) }
+        };
+        let of_bursts = shares(&all);
         if let Some(last) = all.last_mut().filter(|_| !is_over) {
             last.end = judged.end;
         }
-        let hurt = all.iter().flat_map(|stretch| among(marks.marks, stretch)).copied().collect();
-        Extent {
-            began,
-            ended: is_over.then_some(end - 1),
-            hurt,
-            of_bursts: of_bursts.filter(|_| all.len() > 1),
-        }
+        let hurt = Vec::from_iter(all.iter().flat_map(|it| among(marks.marks, it)).copied());
+        all[0].start = hurt.first().map_or(all[0].start, |first| first.request);
+        let during = if recurs { of_bursts } else { shares(&all) };
+        Extent { began, ended: is_over.then_some(end - 1), hurt, during, recurs }
     }
-}
 
-impl Stretches<'_> {
+    /// One heavy request of a sample makes no burst.
+    fn gain_of(&self, mark: &Point) -> f64 {
+        self.gain * self.marks.timeline.weight(mark).min(2.0 * self.unit)
+    }
+
     /// The one with the most evidence among those that reach `part`.
     fn best(&self, comparison: &Comparison, part: &Range<u32>) -> Range<u32> {
         let (mut best, mut sum, mut first, mut next) = ((0.0, part.clone()), 0.0, 0, 0);
@@ -290,7 +431,7 @@ impl Stretches<'_> {
             if sum <= 0.0 {
                 (sum, first) = (0.0, mark.request);
             }
-            (sum, next) = (sum + self.gain, mark.request + 1);
+            (sum, next) = (sum + self.gain_of(mark), mark.request + 1);
             if sum > best.0 && mark.request >= part.start {
                 best = (sum, first..next);
             }
@@ -307,7 +448,7 @@ impl Stretches<'_> {
                 sum = 0.0;
                 peaks.push((0.0, mark.request..mark.request));
             }
-            (sum, next) = (sum + self.gain, mark.request + 1);
+            (sum, next) = (sum + self.gain_of(mark), mark.request + 1);
             if let Some((peak, stretch)) = peaks.last_mut().filter(|(peak, _)| sum > *peak) {
                 (*peak, stretch.end) = (sum, next);
             }

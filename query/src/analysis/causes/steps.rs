@@ -8,9 +8,9 @@ use std::collections::{HashMap, HashSet};
 
 use indexmap::IndexMap;
 
-use super::finding::{Finding, Symptom};
+use super::finding::{Blame, Culprit, Finding, Symptom};
 use super::names::Name;
-use super::request::{Step, Visit};
+use super::request::{Process, Step, Visit};
 use super::rise::{Floor, Marks, Trials, add_point, among};
 use super::timeline::{Comparison, Point, Timeline};
 
@@ -42,25 +42,26 @@ struct Visits<'a> {
 struct Usual {
     /// For each step, the visits with it, and the steps that all of them have, in order.
     rules: HashMap<Step, (usize, Vec<Step>), ahash::RandomState>,
-    instances: HashSet<Name, ahash::RandomState>,
+    processes: HashSet<Process, ahash::RandomState>,
 }
 
 pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Finding> {
-    let mut operations: HashMap<(Name, Name), Visits<'_>, ahash::RandomState> = HashMap::default();
+    let mut operations: IndexMap<_, Visits<'_>, ahash::RandomState> = IndexMap::default();
     for request in comparison.baseline.clone().chain(comparison.judged.clone()) {
         let whole = &timeline.requests[request as usize];
         let is_judged = |visit: &Visit| !visit.has_failed && !visit.is_unanswered;
         if whole.is_arriving || whole.id.is_empty() {
             continue;
         }
+        let is_traced = whole.is_traced();
         for (visit, own) in (0..).zip(&whole.visits).filter(|(_, own)| is_judged(own)) {
-            let visits = operations.entry((own.service, own.operation)).or_default();
+            let visits = operations.entry(((own.service, own.operation), is_traced)).or_default();
             let value = visits.lists.insert_full(&own.steps, ()).0 as i64;
-            visits.points.push(Point { request, visit, value });
+            visits.points.push(Point { value, ..Point::of(request, visit) });
         }
     }
     let mut judged = Vec::new();
-    for (key, mut visits) in operations {
+    for ((key, _), mut visits) in operations {
         // A baseline may be later than the range.
         visits.points.sort_by_key(|point| point.request);
         let usual = visits.usual(timeline, among(&visits.points, &comparison.baseline));
@@ -72,6 +73,38 @@ pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Find
         visits.test((timeline, comparison), *key, (usual, broken, &releases), floor)
     });
     tested.collect()
+}
+
+/// Blames callees for missing steps. If different code stops after the same callee, that one gives
+/// wrong answers. If the missing step is a callee that is still called or silent, that one is gone.
+pub(super) fn blame(findings: &mut [Finding]) {
+    let mut stops: HashMap<Name, HashSet<(Name, Step)>> = HashMap::new();
+    let mut gone = HashSet::new();
+    for finding in findings.iter() {
+        match finding.symptom {
+            Symptom::MissingStep { step, after_callee, .. } => {
+                stops.entry(after_callee).or_default().insert((finding.service, step));
+            }
+            Symptom::Silent { .. } | Symptom::Unanswered => _ = gone.insert(finding.service),
+            _ => {}
+        }
+    }
+    for finding in findings {
+        let Symptom::MissingStep { callee, after_callee, is_unanswered, .. } = finding.symptom
+        else {
+            continue;
+        };
+        let before = after_callee.is_some().then_some(Culprit::Service(after_callee));
+        let own = finding.blame.culprit;
+        let (culprit, rival) = match before {
+            _ if callee.is_some() && (is_unanswered || gone.contains(&callee)) => {
+                (Culprit::Service(callee), None)
+            }
+            Some(before) if stops[&after_callee].len() > 1 => (before, Some(own)),
+            _ => (own, before),
+        };
+        finding.blame = Blame { rival, ..Blame::inferred(culprit) };
+    }
 }
 
 impl Visits<'_> {
@@ -87,8 +120,8 @@ impl Visits<'_> {
     }
 
     fn usual(&self, timeline: &Timeline, baseline: &[Point]) -> Usual {
-        let instances = baseline.iter().map(|point| timeline.visit(point).instance).collect();
-        let mut usual = Usual { instances, ..Usual::default() };
+        let processes = baseline.iter().map(|point| timeline.visit(point).process).collect();
+        let mut usual = Usual { processes, ..Usual::default() };
         for (list, count) in self.counted(baseline) {
             let steps = self.steps(list);
             let present: HashSet<&Step, ahash::RandomState> = steps.iter().collect();
@@ -134,7 +167,7 @@ impl Visits<'_> {
                     add_point(&mut marks, Point { value: 0, ..*point });
                 }
             }
-            let marks = Marks { timeline, marks: &marks, trials: Trials::Of(&trials) };
+            let marks = Marks::new(timeline, &marks, Trials::Of(&trials));
             let is_firm = marks.share(&comparison.baseline).trials >= FIRM_RULE_REQUESTS;
             let rise =
                 marks.rise(comparison, floor, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
@@ -151,7 +184,7 @@ impl Visits<'_> {
                     .any(|(_, call)| example.outside_calls.iter().any(|it| it.name == *call));
             let symptom =
                 Symptom::MissingStep { step: missing, callee, after_callee, is_unanswered };
-            Some(Finding::of(key, symptom, (marks, rise), 1.0))
+            Some(Finding::of(key, symptom, &marks, rise, 1.0))
         };
         let found = broken.iter().take(TESTED_RULES).filter_map(test_rule);
         found.reduce(|best, next| if next.score > best.score { next } else { best })
@@ -171,7 +204,7 @@ impl Usual {
     /// Whether a new instance or its caller has new steps, which may replace the usual ones.
     fn is_release(&self, visit: &Visit, calls_release: bool) -> bool {
         let is_new_instance =
-            !visit.instance.is_some() || !self.instances.contains(&visit.instance);
+            visit.process == Process::default() || !self.processes.contains(&visit.process);
         (is_new_instance || calls_release)
             && visit.steps.iter().any(|step| !self.rules.contains_key(step))
     }
@@ -202,11 +235,11 @@ fn answers(timeline: &Timeline, points: &[Point], step: Step) -> Vec<(Name, Name
 /// The visits of the judged requests that have called an instance which the baseline lacks.
 fn callers_of_releases(timeline: &Timeline, comparison: &Comparison) -> VisitSet {
     let visits = |request: u32| timeline.requests[request as usize].visits.iter();
-    let known: HashSet<Name> =
-        comparison.baseline.clone().flat_map(visits).map(|it| it.instance).collect();
+    let known: HashSet<Process> =
+        comparison.baseline.clone().flat_map(visits).map(|it| it.process).collect();
     let callers = comparison.judged.clone().flat_map(|request| {
-        let new =
-            visits(request).filter(|it| it.instance.is_some() && !known.contains(&it.instance));
+        let new = visits(request)
+            .filter(|it| it.process != Process::default() && !known.contains(&it.process));
         new.filter_map(move |callee| Some((request, callee.caller?)))
     });
     callers.collect()

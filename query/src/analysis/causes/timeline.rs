@@ -1,19 +1,17 @@
 //! Holds the requests that were read, in the order of time, and chooses baselines among them.
 
-use std::collections::HashMap;
 use std::ops::Range;
 
 use needle_storage::model::UnixNanos;
 
-use super::names::{Name, Names};
-use super::request::{Failure, FailureKind, Request, Visit};
+use super::callees;
+use super::names::Names;
+use super::request::{Call, Failure, Request, Visit};
 
 /// With fewer requests, a period is neither a baseline nor judged.
 pub(crate) const REQUESTS_MIN: u32 = 10;
 /// A baseline takes in older periods until it has this many requests, or twice those of the range.
 const BASELINE_REQUESTS: u32 = 1_000;
-/// A call has a usual callee if this service has answered so many, and nearly all answered ones.
-const ANSWERS_MIN: u32 = 5;
 
 /// The times that were read.
 #[derive(Clone, Debug)]
@@ -29,16 +27,31 @@ pub(crate) struct Timeline {
     pub(crate) names: Names,
     pub(crate) requests: Vec<Request>,
     pub(crate) periods: Periods,
-    /// The slices of time whose requests were read, each with the length of all earlier ones.
-    slices: Vec<(Range<UnixNanos>, i64)>,
+    /// From this time on, the failed and slow requests of what has risen were counted.
+    pub(crate) counted_from: UnixNanos,
+    /// The groups of errors that the times before the range have only once.
+    pub(crate) single_errors: usize,
+    /// For each request and for the end, the sum of the weights before it.
+    weights: Vec<f64>,
+    /// The numbers of those that are no background journeys.
+    served: Vec<u32>,
 }
 
-/// A visit of a request, with a value. A request has at most one point in a list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A visit of a request or one of its calls, with a value. A request has at most one point in a
+/// list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Point {
     pub(crate) request: u32,
     pub(crate) visit: u32,
+    /// Its place among the outside calls of the visit.
+    pub(crate) call: Option<u32>,
     pub(crate) value: i64,
+}
+
+impl Point {
+    pub(crate) fn of(request: u32, visit: u32) -> Point {
+        Point { request, visit, call: None, value: 0 }
+    }
 }
 
 /// Two sets of requests, by their numbers.
@@ -53,23 +66,59 @@ pub(crate) struct Comparison {
 }
 
 impl Timeline {
-    pub(crate) fn new(
-        names: Names,
-        mut requests: Vec<Request>,
-        periods: Periods,
-        mut slices: Vec<Range<UnixNanos>>,
-    ) -> Timeline {
+    pub(crate) fn new(names: Names, mut requests: Vec<Request>, periods: Periods) -> Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
-        add_unanswered_visits(&mut requests);
-        slices.sort_by_key(|slice| slice.start);
-        let mut before_ns = 0_i64;
-        let with_length = |slice: Range<UnixNanos>| {
-            let own_ns = slice.end.since(slice.start);
-            before_ns = before_ns.saturating_add(own_ns);
-            (slice, before_ns - own_ns)
-        };
-        Timeline { names, requests, periods, slices: slices.into_iter().map(with_length).collect() }
+        callees::complete(&mut requests);
+        let sums = requests.iter().scan(0.0, |sum, request| {
+            *sum += f64::from(request.weight);
+            Some(*sum)
+        });
+        let weights = std::iter::once(0.0).chain(sums).collect();
+        let served = (0..).zip(&requests).filter(|(_, request)| !request.is_background);
+        let served = served.map(|(number, _)| number).collect();
+        let counted_from = UnixNanos::MAX;
+        Timeline { names, requests, periods, counted_from, single_errors: 0, weights, served }
+    }
+
+    pub(crate) fn request(&self, point: &Point) -> &Request {
+        &self.requests[point.request as usize]
+    }
+
+    pub(crate) fn weight(&self, point: &Point) -> f64 {
+        f64::from(self.request(point).weight)
+    }
+
+    /// The number of journeys that some stand for.
+    pub(crate) fn weight_of(&self, requests: &Range<u32>) -> f64 {
+        self.weights[requests.end as usize] - self.weights[requests.start as usize]
+    }
+
+    /// Those of some journeys that are requests.
+    pub(crate) fn served(&self, requests: &Range<u32>) -> &[u32] {
+        let first = |number| self.served.partition_point(|own| *own < number);
+        &self.served[first(requests.start)..first(requests.end.max(requests.start))]
+    }
+
+    /// The outside call of a point.
+    pub(crate) fn call(&self, point: &Point) -> Option<&Call> {
+        Some(&self.visit(point).outside_calls[point.call? as usize])
+    }
+
+    /// The visit that has called that of a point.
+    pub(crate) fn caller(&self, point: &Point) -> Option<&Visit> {
+        Some(&self.request(point).visits[self.visit(point).caller? as usize])
+    }
+
+    /// The failures that began at a point.
+    pub(crate) fn failures(&self, point: &Point) -> &[Failure] {
+        self.call(point).map_or(&self.visit(point).failures, |call| call.failure.as_slice())
+    }
+
+    /// The time from the first of some requests to the last, in seconds and at least one.
+    pub(crate) fn seconds(&self, requests: &Range<u32>) -> f64 {
+        let period = (!requests.is_empty()).then(|| self.period_of(requests));
+        (period.map_or(0, |period| period.end.since(period.start)) as f64 / 1e9).max(1.0)
     }
 
     pub(crate) fn time(&self, request: u32) -> UnixNanos {
@@ -91,18 +140,11 @@ impl Timeline {
         first(period.start)..first(period.end)
     }
 
-    /// How much of the time before an instant was read. Rates are by this clock.
-    pub(crate) fn read_ns(&self, time: UnixNanos) -> i64 {
-        let begun = &self.slices[..self.slices.partition_point(|(slice, _)| slice.start <= time)];
-        begun.last().map_or(0, |(slice, before_ns)| {
-            before_ns.saturating_add(time.min(slice.end).since(slice.start))
-        })
-    }
-
     /// Whether the requests before the range cover a quarter of its length.
     fn has_long_past(&self) -> bool {
         let Range { start, end } = self.periods.range;
-        self.requests.first().is_some_and(|first| start.since(first.time) >= end.since(start) / 4)
+        let first = self.served.first().map(|first| self.time(*first));
+        first.is_some_and(|first| start.since(first) >= end.since(start) / 4)
     }
 
     /// The comparisons that have enough requests, that with the newest baseline first.
@@ -110,9 +152,9 @@ impl Timeline {
         let judged = self.within(&self.periods.range);
         let mut baselines = Vec::from_iter(self.periods.others.iter().map(|it| self.within(it)));
         if !self.periods.is_baseline_given {
-            baselines = older_and_older(&baselines, &judged, self.has_long_past());
+            baselines = self.older_and_older(&baselines, &judged);
         }
-        let is_enough = |requests: &Range<u32>| requests.len() as u32 >= REQUESTS_MIN;
+        let is_enough = |requests: &Range<u32>| self.served(requests).len() as u32 >= REQUESTS_MIN;
         let mut comparisons = Vec::new();
         for baseline in baselines.into_iter().filter(is_enough) {
             let (earliest, judged) = match self.periods.is_baseline_given {
@@ -127,69 +169,43 @@ impl Timeline {
         }
         comparisons
     }
-}
 
-/// Baselines from the periods before the range. The last ones are the first parts of all records,
-/// which are within the range if there is too little before it.
-fn older_and_older(
-    periods: &[Range<u32>],
-    judged: &Range<u32>,
-    has_long_past: bool,
-) -> Vec<Range<u32>> {
-    let wanted = BASELINE_REQUESTS.min(2 * judged.len() as u32).max(10 * REQUESTS_MIN);
-    let mut baselines: Vec<Range<u32>> = Vec::new();
-    for (at, period) in periods.iter().enumerate().filter(|(_, period)| !period.is_empty()) {
-        let mut starts = periods[at..].iter().map(|older| older.start);
-        baselines.push(starts.find(|start| period.end - start >= wanted).unwrap_or(0)..period.end);
+    /// Baselines from the periods before the range. The last ones are the first parts of all
+    /// requests, which are within the range if there are too few before it.
+    fn older_and_older(&self, periods: &[Range<u32>], judged: &Range<u32>) -> Vec<Range<u32>> {
+        let count = |requests: Range<u32>| self.served(&requests).len() as u32;
+        let wanted = BASELINE_REQUESTS.min(2 * count(judged.clone())).max(10 * REQUESTS_MIN);
+        // A sample of a busy time is as large as it gets.
+        let is_large = |requests: Range<u32>| {
+            let is_busy =
+                self.weight_of(&requests) >= f64::from(2 * wanted + requests.len() as u32);
+            count(requests) >= if is_busy { 10 * REQUESTS_MIN } else { wanted }
+        };
+        let mut baselines: Vec<Range<u32>> = Vec::new();
+        for (at, period) in periods.iter().enumerate().filter(|(_, period)| !period.is_empty()) {
+            let mut starts = periods[at..].iter().map(|older| older.start);
+            baselines
+                .push(starts.find(|start| is_large(*start..period.end)).unwrap_or(0)..period.end);
+        }
+        // In a surge, the range has many times the requests of a long time before it.
+        let enough = if self.has_long_past() { 10 * REQUESTS_MIN } else { wanted };
+        if count(0..judged.start) < (count(judged.clone()) / 4).min(enough) {
+            baselines = vec![self.first_part(judged.end, 2)];
+        }
+        let oldest = baselines.last().map_or(0, |oldest| oldest.end);
+        baselines.extend([2, 4].map(|parts| self.first_part(oldest, parts)));
+        baselines
     }
-    // In a surge, the range has many times the requests of a long time before it.
-    let enough = if has_long_past { 10 * REQUESTS_MIN } else { wanted };
-    if judged.start < (judged.len() as u32 / 4).min(enough) {
-        baselines = Vec::from_iter(Some(0..judged.end / 2));
-    }
-    let oldest = baselines.last().map_or(0, |oldest| oldest.end);
-    baselines.extend([2, 4].map(|parts| 0..oldest / parts));
-    baselines
-}
 
-/// Turns each call without a callee into a visit of the service that usually answers it.
-fn add_unanswered_visits(requests: &mut [Request]) {
-    type Callees = HashMap<Name, u32, ahash::RandomState>;
-    let mut answers: HashMap<(Name, Name, Name), Callees, ahash::RandomState> = HashMap::default();
-    for request in requests.iter() {
-        for visit in &request.visits {
-            let Some((caller, call)) = visit.caller.zip(visit.call) else { continue };
-            let key = (request.visits[caller as usize].service, call.name, call.peer);
-            *answers.entry(key).or_default().entry(visit.service).or_default() += 1;
-        }
-    }
-    let usual_callee = |key| {
-        let callees = answers.get(&key)?;
-        let least = ANSWERS_MIN.max(callees.values().sum::<u32>() * 9 / 10);
-        callees.iter().find(|(_, count)| **count >= least).map(|(callee, _)| *callee)
-    };
-    for request in requests {
-        let mut unanswered = Vec::new();
-        for (caller, visit) in (0..).zip(&mut request.visits) {
-            visit.outside_calls.retain(|call| {
-                let Some(service) = usual_callee((visit.service, call.name, call.peer)) else {
-                    return true;
-                };
-                let failure = call.failure.map(|it| Failure { kind: FailureKind::OfCaller, ..it });
-                unanswered.push(Visit {
-                    service,
-                    caller: Some(caller),
-                    call: Some(*call),
-                    record: call.record,
-                    is_unanswered: true,
-                    failures: Vec::from_iter(failure),
-                    has_failed: failure.is_some(),
-                    ..Visit::default()
-                });
-                false
-            });
-            visit.failures.extend(visit.outside_calls.iter().filter_map(|call| call.failure));
-        }
-        request.visits.extend(unanswered);
+    /// The first of so many parts of the requests before `end`.
+    fn first_part(&self, end: u32, parts: usize) -> Range<u32> {
+        let served = self.served(&(0..end));
+        let weight = |number: &u32| f64::from(self.requests[*number as usize].weight);
+        let mut left = served.iter().map(weight).sum::<f64>() / parts as f64;
+        let is_beyond = |number: &&u32| {
+            left -= weight(number);
+            left < 0.0
+        };
+        0..served.iter().find(is_beyond).copied().unwrap_or(0)
     }
 }

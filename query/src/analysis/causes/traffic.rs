@@ -1,8 +1,8 @@
 //! Finds services that have fallen silent, and entry services with many times their usual requests.
 
-use std::collections::HashMap;
 use std::ops::Range;
 
+use indexmap::IndexMap;
 use needle_storage::model::UnixNanos;
 
 use super::finding::{Finding, Symptom};
@@ -18,19 +18,20 @@ const EARLIER_REQUESTS_MIN: usize = 30;
 const SILENCE_EVIDENCE_MIN: f64 = 12.0;
 /// A surge has so many times the requests of the busiest earlier time.
 const SURGE_FACTOR: usize = 4;
+const SURGE_READ_MIN: usize = 10;
 /// Requests are counted in this many parts of the range, and in earlier parts of the same length.
 const PARTS: i64 = 20;
 const EARLIER_PARTS_MIN: usize = 5;
 
-type ByService = HashMap<Name, Vec<Point>, ahash::RandomState>;
+type ByService = IndexMap<Name, Vec<Point>, ahash::RandomState>;
 
 pub(super) fn findings(timeline: &Timeline, comparison: Option<&Comparison>) -> Vec<Finding> {
     let (mut visits, mut entries) = (ByService::default(), ByService::default());
     for (request, whole) in (0..).zip(&timeline.requests) {
         for (visit, own) in (0..).zip(&whole.visits).filter(|(_, own)| !own.is_unanswered) {
-            let point = Point { request, visit, value: 0 };
+            let point = Point::of(request, visit);
             add_point(visits.entry(own.service).or_default(), point);
-            if visit == 0 && !whole.id.is_empty() {
+            if visit == 0 && whole.has_id() && !whole.is_background {
                 entries.entry(own.service).or_default().push(point);
             }
         }
@@ -49,7 +50,7 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
     let points = among(points, &(0..timeline.within(range).end));
     let times =
         Vec::from_iter(points.iter().map(|it| timeline.time(it.request)).chain([range.end]));
-    let read = |from: UnixNanos, to| timeline.read_ns(to) - timeline.read_ns(from);
+    let read = |from: UnixNanos, to: UnixNanos| to.since(from);
     let absent_at_first_ns = read(timeline.requests.first()?.time, times[0]);
     let (mut longest_ns, mut found) = (0, None);
     for (last, pause) in times.windows(2).enumerate() {
@@ -70,7 +71,8 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
     }
     let (last, evidence) = found?;
     let before = &points[last - EARLIER_REQUESTS_MIN..=last];
-    let rate = last as f64 / read(times[0], times[last]).max(1) as f64;
+    let earlier: f64 = points[..last].iter().map(|point| timeline.weight(point)).sum();
+    let rate = earlier / read(times[0], times[last]).max(1) as f64;
     let missing = rate * times[last + 1].since(times[last].max(range.start)) as f64;
     let rise = Rise {
         evidence,
@@ -84,16 +86,7 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
         Symptom::Silent { for_ns: times[last + 1].since(times[last]), has_other_records: false };
     let score =
         evidence.min(rate * read(times[last].max(range.start), times[last + 1]) as f64 * 2.0);
-    Some(Finding {
-        service,
-        operation: Name::NONE,
-        symptom,
-        rise,
-        score,
-        is_hint: false,
-        spared: before.to_vec(),
-        earlier: Vec::new(),
-    })
+    Some(Finding { spared: before.to_vec(), ..Finding::new(service, symptom, rise, score) })
 }
 
 fn surge(
@@ -103,8 +96,10 @@ fn surge(
     points: &[Point],
 ) -> Option<Finding> {
     let range = &timeline.periods.range;
-    let clock = |point: &Point| timeline.read_ns(timeline.time(point.request));
-    let part_ns = ((timeline.read_ns(range.end) - timeline.read_ns(range.start)) / PARTS).max(1);
+    let clock = |point: &Point| timeline.time(point.request).since(UnixNanos(0));
+    let count =
+        |points: &[Point]| points.iter().map(|it| timeline.weight(it)).sum::<f64>() as usize;
+    let part_ns = (range.end.since(range.start) / PARTS).max(1);
     let parts_of = |requests: &Range<u32>| -> Vec<&[Point]> {
         among(points, requests)
             .chunk_by(|one, next| clock(one) / part_ns == clock(next) / part_ns)
@@ -115,16 +110,18 @@ fn surge(
         false => parts_of(&(0..comparison.baseline.end)),
     };
     // The newest parts of the baseline may have the beginning of the surge.
-    let mut counts = Vec::from_iter(earlier.iter().map(|part| part.len()));
+    let mut counts = Vec::from_iter(earlier.iter().map(|part| count(part)));
     counts.sort_unstable();
     let busy = *counts.get(counts.len() * 9 / 10).filter(|_| counts.len() >= EARLIER_PARTS_MIN)?;
     let limit = SURGE_FACTOR * busy + EARLIER_REQUESTS_MIN;
+    // A part of a sample may have a few heavy requests by chance.
+    let is_high = |part: &[Point]| count(part) >= limit && part.len() >= SURGE_READ_MIN;
     let high: Vec<&[Point]> =
-        parts_of(&comparison.judged).into_iter().filter(|it| it.len() >= limit).collect();
+        parts_of(&comparison.judged).into_iter().filter(|it| is_high(it)).collect();
     let (hurt, usual) = (high.concat(), counts.iter().sum::<usize>() as f64 / counts.len() as f64);
     let (first, last) = (*hurt.first()?, *hurt.last()?);
-    let factor = hurt.len() as f64 / high.len() as f64 / usual;
-    let is_over = timeline.read_ns(range.end) - clock(&last) > part_ns;
+    let factor = count(&hurt) as f64 / high.len() as f64 / usual;
+    let is_over = range.end.since(timeline.time(last.request)) > part_ns;
     let rise = Rise {
         evidence: (high.len() as f64 * usual * factor.ln()).max(SILENCE_EVIDENCE_MIN),
         usual: Share { marks: 1.0, trials: factor },
@@ -135,16 +132,8 @@ fn surge(
         hurt,
         ..Rise::default()
     };
-    let (symptom, spared) = (Symptom::Surge { factor }, among(points, &rise.baseline).to_vec());
+    let spared = among(points, &rise.baseline).to_vec();
     // More requests hurt nobody by themselves.
-    Some(Finding {
-        service,
-        operation: Name::NONE,
-        symptom,
-        score: rise.evidence / 4.0,
-        rise,
-        is_hint: false,
-        spared,
-        earlier: Vec::new(),
-    })
+    let score = rise.evidence / 4.0;
+    Some(Finding { spared, ..Finding::new(service, Symptom::Surge { factor }, rise, score) })
 }

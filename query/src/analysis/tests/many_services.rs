@@ -11,15 +11,15 @@ use crate::tests::test_shop::at_minute;
 
 /// Collects the spans of requests.
 #[derive(Default)]
-struct Spans {
+pub(super) struct Spans {
     records: Vec<Record>,
-    minute: f64,
-    requests: u128,
+    pub(super) minute: f64,
+    pub(super) requests: u128,
 }
 
 impl Spans {
     /// Two hours with so many requests a minute, which `request` fills.
-    fn of(per_minute: u32, mut request: impl FnMut(&mut Spans)) -> Case {
+    pub(super) fn of(per_minute: u32, mut request: impl FnMut(&mut Spans)) -> Case {
         let mut spans = Spans::default();
         for number in 0..120 * per_minute {
             spans.minute = f64::from(number) / f64::from(per_minute);
@@ -29,17 +29,31 @@ impl Spans {
         Case::with(&spans.records)
     }
 
-    /// Of the last span.
-    fn set_version(&mut self, version: &str) {
+    pub(super) fn last(&mut self) -> &mut Span {
         let Some(Record::Span(span)) = self.records.last_mut() else { panic!("no span") };
-        let text = |key: &str, value: &str| (key.to_owned(), Value::String(value.to_owned()));
-        let resource =
-            vec![text("service.name", &span.common.service), text("service.version", version)];
-        span.common.resource = resource.into();
+        span
+    }
+
+    pub(super) fn with_id(&mut self, id: Option<SpanId>) -> &mut Span {
+        let number = u64::from_be_bytes(id.unwrap().0) as usize;
+        let Record::Span(span) = &mut self.records[number - 1] else { panic!("no span") };
+        span
+    }
+
+    /// Gives the last span a resource with these attributes.
+    pub(super) fn set_resource(&mut self, attributes: &[(&str, &str)]) {
+        let common = &mut self.last().common;
+        let name = [("service.name", common.service.as_str())];
+        common.resource = Vec::from_iter(name.iter().chain(attributes).map(text)).into();
+    }
+
+    /// Of the last span.
+    pub(super) fn set_attributes(&mut self, attributes: &[(&str, &str)]) {
+        self.last().common.attributes.extend(attributes.iter().map(text));
     }
 
     /// Adds a span from and to some milliseconds of the request.
-    fn add(
+    pub(super) fn add(
         &mut self,
         parent: Option<SpanId>,
         (service, name, kind): (&str, &str, SpanKind),
@@ -66,6 +80,10 @@ impl Spans {
         })));
         span_id
     }
+}
+
+fn text((key, value): &(&str, &str)) -> (String, Value) {
+    ((*key).to_owned(), Value::String((*value).to_owned()))
 }
 
 /// Twenty services with five requests a minute each. `share` says how many of them fail.
@@ -119,9 +137,9 @@ fn release(share: f64, query_ms: i64) -> Case {
         let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, end + 9], false);
         let call = spans.add(root, ("web", route, SpanKind::CLIENT), [1, end + 5], false);
         let served = spans.add(call, ("cart", route, SpanKind::SERVER), [2, end + 3], false);
-        spans.set_version(if is_new { "2" } else { "1" });
+        spans.set_resource(&[("service.version", if is_new { "2" } else { "1" })]);
         spans.add(served, ("cart", query, SpanKind::CLIENT), [3, end], false);
-        spans.set_version(if is_new { "2" } else { "1" });
+        spans.set_resource(&[("service.version", if is_new { "2" } else { "1" })]);
     })
 }
 

@@ -33,6 +33,11 @@ pub(crate) fn failed() -> Predicate {
     ])
 }
 
+/// The records with a status of 4xx or 5xx.
+pub(crate) fn refused() -> Predicate {
+    Predicate::And(vec![status(Comparison::GreaterOrEqual, 400), status(Comparison::Less, 600)])
+}
+
 fn status(comparison: Comparison, code: i64) -> Predicate {
     on(STATUS.keys(), FieldTest::Compare(comparison, Literal::of(&code.to_string())))
 }

@@ -1,0 +1,143 @@
+//! Completes requests by what other requests show: the message of a consumer, and the service
+//! behind a call that nobody has answered.
+
+use std::collections::HashMap;
+use std::ops::RangeInclusive;
+
+use super::names::Name;
+use super::request::{Call, Failure, FailureKind, Request, Visit};
+
+/// A call has a usual callee if this service has answered so many, and nearly all answered ones.
+const ANSWERS_MIN: u32 = 5;
+/// A proxy says with these that its upstream has not answered (RFC 9110, 15.6.3 to 15.6.5).
+const UPSTREAM_CODES: RangeInclusive<u16> = 502..=504;
+
+/// How a service makes a call.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Way {
+    /// By a span with this label and this target.
+    Span(Name, Name),
+    /// By any span with this target. A call that fails early may have another label.
+    Target(Name),
+    /// Without a span, for a request with this operation.
+    Proxy(Name),
+}
+
+/// For each service and way, how many calls each callee has answered.
+#[derive(Default)]
+struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
+
+pub(super) fn complete(requests: &mut [Request]) {
+    add_linked_messages(requests);
+    let answers = Answers::of(requests);
+    for request in requests {
+        let mut unanswered = answers.of_proxies(request);
+        unanswered.extend(answers.of_spans(request));
+        request.visits.extend(unanswered);
+    }
+}
+
+/// Gives each consumer that only links to its producer the message that it has received.
+fn add_linked_messages(requests: &mut [Request]) {
+    let visits = requests.iter().flat_map(|request| &request.visits);
+    let calls = visits.flat_map(|visit| &visit.outside_calls);
+    let messages: HashMap<_, Call, ahash::RandomState> =
+        calls.filter_map(|call| Some((call.message?, *call))).collect();
+    for visit in requests.iter_mut().flat_map(|request| &mut request.visits) {
+        if let Some(call) = visit.link.and_then(|id| messages.get(&id))
+            && visit.call.is_none()
+        {
+            let gap_ns = visit.record.1.since(call.record.1).saturating_sub(call.duration_ns);
+            visit.call = Some(Call { gap_ns: gap_ns.max(0), ..*call });
+        }
+    }
+}
+
+impl Answers {
+    fn of(requests: &[Request]) -> Answers {
+        let mut answers = Answers::default();
+        for request in requests {
+            for visit in &request.visits {
+                let Some(caller) = visit.caller.map(|at| &request.visits[at as usize]) else {
+                    continue;
+                };
+                let ways: &[Way] = match visit.call {
+                    Some(call) => &[Way::Span(call.name, call.target), Way::Target(call.target)],
+                    None => &[Way::Proxy(caller.operation)],
+                };
+                for way in ways {
+                    *answers
+                        .0
+                        .entry((caller.service, *way))
+                        .or_default()
+                        .entry(visit.service)
+                        .or_default() += 1;
+                }
+            }
+        }
+        answers
+    }
+
+    /// The usual callee by the first way that was ever answered.
+    fn usual_callee(&self, service: Name, ways: &[Way]) -> Option<Name> {
+        let mut known = ways.iter().filter(|way| **way != Way::Target(Name::NONE));
+        let callees = known.find_map(|way| self.0.get(&(service, *way)))?;
+        let least = ANSWERS_MIN.max(callees.values().sum::<u32>() * 9 / 10);
+        callees.iter().find(|(_, count)| **count >= least).map(|(callee, _)| *callee)
+    }
+
+    /// Turns each call without a callee into a visit of the service that usually answers it.
+    fn of_spans(&self, request: &mut Request) -> Vec<Visit> {
+        let mut unanswered = Vec::new();
+        for (caller, visit) in (0..).zip(&mut request.visits) {
+            visit.outside_calls.retain(|call| {
+                // A message that was not sent is a matter of the queue.
+                let is_unsent = call.is_message && call.failure.is_some();
+                let ways = [Way::Span(call.name, call.target), Way::Target(call.target)];
+                let callee = self.usual_callee(visit.service, &ways);
+                let Some(callee) = callee.filter(|_| !call.is_answered && !is_unsent) else {
+                    return true;
+                };
+                let own = unanswered_visit(callee, caller, call.failure);
+                unanswered.push(Visit { call: Some(*call), record: call.record, ..own });
+                call.is_message
+            });
+        }
+        unanswered
+    }
+
+    /// Gives the failure of a proxy to the service that it usually passes such a request to.
+    fn of_proxies(&self, request: &mut Request) -> Vec<Visit> {
+        let mut unanswered = Vec::new();
+        for at in 0..request.visits.len() as u32 {
+            let proxy = &request.visits[at as usize];
+            let is_of_upstream =
+                |it: &&Failure| it.code.is_some_and(|code| UPSTREAM_CODES.contains(&code));
+            if let Some(failure) =
+                proxy.failures.iter().find(is_of_upstream).filter(|_| !proxy.is_span)
+                && let Some(callee) =
+                    self.usual_callee(proxy.service, &[Way::Proxy(proxy.operation)])
+                && request.visits.iter().all(|visit| visit.caller != Some(at))
+            {
+                unanswered.push(Visit {
+                    record: proxy.record,
+                    ..unanswered_visit(callee, at, Some(*failure))
+                });
+                request.visits[at as usize].failures.clear();
+            }
+        }
+        unanswered
+    }
+}
+
+fn unanswered_visit(service: Name, caller: u32, failure: Option<Failure>) -> Visit {
+    let failure = failure.map(|it| Failure { kind: FailureKind::OfCaller, ..it });
+    Visit {
+        service,
+        caller: Some(caller),
+        is_unanswered: true,
+        failures: Vec::from_iter(failure),
+        has_failed: failure.is_some(),
+        ..Visit::default()
+    }
+}

@@ -1,0 +1,209 @@
+//! Finds durations, and numbers of calls, that are far above their usual values.
+
+use std::ops::Range;
+
+use indexmap::IndexMap;
+
+use super::finding::{Finding, Level, Symptom, best_of};
+use super::names::Name;
+use super::rise::{Floor, Marks, Trials, among};
+use super::rows::{Measure, Series, Table, percentile, worst_of_requests};
+use super::timeline::{Comparison, Point, Timeline};
+
+const MILLISECOND_NS: i64 = 1_000_000;
+/// A baseline needs this many values.
+const VALUES_MIN: usize = 5;
+/// An outlier is above twice the usual p90, and this far above the usual median.
+const OUTLIER_ABOVE_NS: i64 = 25 * MILLISECOND_NS;
+const OUTLIER_ABOVE_CALLS: i64 = 5;
+/// A long duration may also shift as a whole: to one and a half times its median, and by this much.
+const SHIFT_NS: i64 = 100 * MILLISECOND_NS;
+/// A far value is so many times an outlier, and this far above the median.
+const FAR_FACTOR: i64 = 3;
+const FAR_ABOVE_NS: i64 = 250 * MILLISECOND_NS;
+/// The further a value is, the fewer requests need to have it.
+const FLOORS: [(Level, Floor); 3] = [
+    (Level::Shifted, Floor { must_last: true, ..Floor::of(0.4, 0.02) }),
+    (Level::Outlier, Floor { must_last: true, ..Floor::of(0.02, 0.01) }),
+    (Level::Far, Floor { must_last: true, ..Floor::of(0.002, 0.001) }),
+];
+/// Users feel a delay of this share of the usual duration of its request.
+const FELT_SHARE: f64 = 0.05;
+/// The severity of a delay is the root of that share, up to this.
+const SEVERITY_MAX: f64 = 2.5;
+/// More series than this need more evidence.
+const FEW_SERIES: usize = 400;
+
+/// What the baseline of a series says.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Usual {
+    median: i64,
+    outlier: i64,
+    is_count: bool,
+    /// The median duration of its requests.
+    request_ns: i64,
+}
+
+impl Usual {
+    pub(super) fn of(
+        timeline: &Timeline,
+        (series, points): (&Series, &[Point]),
+        baseline: &Range<u32>,
+    ) -> Option<Usual> {
+        let points = among(points, baseline);
+        if points.len() < VALUES_MIN || series.measure.is_outcome() {
+            return None;
+        }
+        let [median, p90] = percentiles(timeline, points, |point| point.value, [0.5, 0.9]);
+        let is_count = series.measure == Measure::Calls;
+        let above = if is_count { OUTLIER_ABOVE_CALLS } else { OUTLIER_ABOVE_NS };
+        let outlier = p90.saturating_mul(2).max(median.saturating_add(above));
+        let [request_ns] =
+            percentiles(timeline, points, |it| timeline.request(it).duration_ns, [0.5]);
+        Some(Usual { median, outlier, is_count, request_ns: request_ns.max(1) })
+    }
+
+    /// The value above which a row has a level.
+    pub(super) fn limit(&self, level: Level) -> i64 {
+        let above = |least_ns: i64| self.median.saturating_add(least_ns);
+        match level {
+            Level::Shifted if !self.is_count => {
+                above((self.median / 2).max(SHIFT_NS)).min(self.outlier)
+            }
+            Level::Far if !self.is_count => {
+                self.outlier.saturating_mul(FAR_FACTOR).max(above(FAR_ABOVE_NS))
+            }
+            _ => self.outlier,
+        }
+    }
+
+    /// The time that a row has lost.
+    fn lost_ns(&self, timeline: &Timeline, point: &Point) -> i64 {
+        if !self.is_count {
+            return point.value - self.median;
+        }
+        let visit = timeline.visit(point);
+        (visit.duration_ns - visit.own_ns) / point.value.max(1) * (point.value - self.median)
+    }
+}
+
+/// The values at some shares of the weight of at least one point.
+fn percentiles<const N: usize>(
+    timeline: &Timeline,
+    points: &[Point],
+    value: impl Fn(&Point) -> i64,
+    shares: [f64; N],
+) -> [i64; N] {
+    let mut all = Vec::from_iter(points.iter().map(|point| (value(point), timeline.weight(point))));
+    all.sort_unstable_by_key(|(value, _)| *value);
+    let sum: f64 = all.iter().map(|(_, weight)| weight).sum();
+    let mean = sum / all.len() as f64;
+    shares.map(|share| {
+        // With equal weights this is the nearest rank.
+        let mut left = (sum - mean) * share + mean / 2.0;
+        let is_reached = |(_, weight): &&(i64, f64)| {
+            left -= weight;
+            left < 0.0
+        };
+        all.iter().find(is_reached).unwrap_or(&all[all.len() - 1]).0
+    })
+}
+
+/// A series, and what each baseline says of it.
+struct Tested<'t> {
+    series: &'t Series,
+    points: &'t [Point],
+    usual: Vec<Option<Usual>>,
+}
+
+pub(super) fn findings(
+    timeline: &Timeline,
+    table: &Table,
+    comparisons: &[Comparison],
+) -> Vec<Finding> {
+    let timed = table.series.iter().filter(|(series, _)| !series.measure.is_outcome());
+    let all = Vec::from_iter(timed.map(|(series, points)| {
+        let usual = |it: &Comparison| Usual::of(timeline, (series, points), &it.baseline);
+        Tested { series, points, usual: comparisons.iter().map(usual).collect() }
+    }));
+    let test = |group: &[&Tested<'_>]| {
+        best_of(comparisons, |comparison| {
+            let of_level = |floor| test(timeline, comparison, group, floor, all.len());
+            // A nearer level counts if it has clearly more requests.
+            let found = FLOORS.into_iter().rev().filter_map(of_level);
+            found.reduce(|far, near| if near.added() > 1.1 * far.added() { near } else { far })
+        })
+    };
+    let mut findings = Vec::new();
+    // With few requests no single series has enough evidence, but those of one party may.
+    let mut parties: IndexMap<Name, Vec<&Tested<'_>>, ahash::RandomState> = IndexMap::default();
+    for tested in &all {
+        match (test(&[tested]), tested.series.measure) {
+            (Some(finding), _) => findings.push(finding),
+            (None, Measure::Calls | Measure::Waits) => {}
+            (None, Measure::OutsideCall(call)) => {
+                parties.entry(call.target.or(tested.series.service)).or_default().push(tested);
+            }
+            (None, _) => parties.entry(tested.series.service).or_default().push(tested),
+        }
+    }
+    findings.extend(parties.values().filter(|group| group.len() > 1).filter_map(|it| test(it)));
+    findings
+}
+
+/// Tests the rows of some series together.
+fn test(
+    timeline: &Timeline,
+    (number, comparison): (usize, &Comparison),
+    group: &[&Tested<'_>],
+    (level, floor): (Level, Floor),
+    all_series: usize,
+) -> Option<Finding> {
+    let known = group.iter().filter_map(|tested| Some((*tested, tested.usual[number]?)));
+    let bad_rows = |(tested, usual): (&Tested<'_>, Usual)| {
+        let limit = usual.limit(level);
+        Vec::from_iter(tested.points.iter().copied().filter(|point| point.value > limit))
+    };
+    let mut marks = Vec::new();
+    // The series with the most marks stands for the group.
+    let mut main: Option<(&Tested<'_>, Usual, Vec<i64>)> = None;
+    for (tested, usual) in known.clone() {
+        let bad = bad_rows((tested, usual));
+        let judged = Vec::from_iter(among(&bad, &comparison.judged).iter().map(|it| it.value));
+        if judged.len() > main.as_ref().map_or(0, |(.., values)| values.len()) {
+            main = Some((tested, usual, judged));
+        }
+        marks.extend(bad.iter().map(|it| Point { value: usual.lost_ns(timeline, it), ..*it }));
+    }
+    let (Tested { series, .. }, usual, mut values) = main?;
+    let marks = worst_of_requests(marks);
+    let mut lost = Vec::from_iter(among(&marks, &comparison.judged).iter().map(|it| it.value));
+    // Many more calls also load their callee, however fast they are.
+    let share = if usual.is_count {
+        1.0
+    } else {
+        percentile(&mut lost, 0.5) as f64 / usual.request_ns as f64
+    };
+    if share < FELT_SHARE {
+        return None;
+    }
+    let trials = worst_of_requests(known.flat_map(|(tested, _)| tested.points).copied().collect());
+    let marks = Marks::new(timeline, &marks, Trials::Of(&trials));
+    let now = percentile(&mut values, 0.5);
+    let severity = share.sqrt().min(SEVERITY_MAX);
+    let rise = marks.rise(comparison, floor.among(all_series, FEW_SERIES), severity)?;
+    let symptom = Symptom::Slow { measure: series.measure, level, usual: usual.median, now };
+    let finding = Finding::of((series.service, series.operation), symptom, &marks, rise, severity);
+    let is_planned = matches!(series.measure, Measure::Calls | Measure::Waits);
+    (!is_planned || takes_longer(timeline, &finding)).then_some(finding)
+}
+
+/// Whether the hurt visits take longer than the earlier ones. Further calls may run in parallel.
+fn takes_longer(timeline: &Timeline, finding: &Finding) -> bool {
+    let median = |points: &[Point]| {
+        let mut values = Vec::from_iter(points.iter().map(|it| timeline.visit(it).duration_ns));
+        (!values.is_empty()).then(|| percentile(&mut values, 0.5) as f64)
+    };
+    let both = median(&finding.rise.hurt).zip(median(&finding.earlier));
+    both.is_none_or(|(now, usual)| now > 1.25 * usual)
+}

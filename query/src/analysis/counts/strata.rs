@@ -1,0 +1,129 @@
+//! Chooses the requests that are read for the records that have risen.
+//!
+//! A *stratum* is the requests of one list in one stretch of time. Each request is in at most one.
+//! A few of them are read, and each of these stands for its neighbors. So the weights of a stratum
+//! add up to its exact size.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+
+use needle_storage::model::{RecordId, UnixNanos};
+
+use super::{Counts, Risen, within};
+use crate::analysis::causes::Periods;
+use crate::search::error_records::Occurrence;
+
+/// So many lists get strata. A sample of slices stands for the others.
+const LISTS_MAX: usize = 40;
+/// The requests that are read of the busiest times of all lists, and the bounds for one list.
+const PICKS: usize = 160;
+const PICKS_OF_LIST: Range<usize> = 12..48;
+/// The rest of the range and the newest baseline get this part of that, and an older one this.
+const NEAR_PART: usize = 4;
+const OLDER_PART: usize = 12;
+/// So many requests are read that follow each other, because they share pages.
+const RUN: usize = 3;
+
+/// A request of a stratum.
+pub(in crate::analysis) struct Member {
+    /// The number of its list. Of several that a journey is in, the first counts.
+    pub(in crate::analysis) list: usize,
+    /// The requests that it stands for if it is read, with the hashes of their ids.
+    pub(in crate::analysis) stands_for: Vec<(UnixNanos, Option<u64>)>,
+    pub(in crate::analysis) time: UnixNanos,
+}
+
+/// The requests of all strata, each by one of its records.
+#[derive(Default)]
+pub(in crate::analysis) struct Strata {
+    pub(in crate::analysis) members: HashMap<RecordId, Member, ahash::RandomState>,
+    /// The members that are read.
+    pub(in crate::analysis) picks: Vec<(RecordId, UnixNanos)>,
+}
+
+impl Strata {
+    /// `is_whole` tells the periods of which all requests are read. They get no picks.
+    pub(in crate::analysis) fn of(
+        counts: &Counts,
+        periods: &Periods,
+        is_whole: impl Fn(&Range<UnixNanos>) -> bool,
+    ) -> Strata {
+        let mut lists = Vec::from_iter(counts.risen.iter().take(LISTS_MAX));
+        // A small fault keeps its own requests, although a larger list has them too.
+        lists.sort_by_key(|list| within(&list.records, &list.window).len());
+        let mut claimed: HashSet<u64, ahash::RandomState> = HashSet::default();
+        let own = Vec::from_iter(lists.iter().map(|list| {
+            let is_own = |it: &&Occurrence| {
+                it.time >= counts.from && it.request.is_none_or(|it| claimed.insert(it))
+            };
+            Vec::from_iter(list.records.iter().filter(is_own).copied())
+        }));
+        let is_large = |(list, own): &(&&Risen, &Vec<Occurrence>)| {
+            within(own, &list.window).len() > PICKS_OF_LIST.start
+        };
+        let large = lists.iter().zip(&own).filter(is_large).count();
+        let most = (PICKS / large.max(1)).clamp(PICKS_OF_LIST.start, PICKS_OF_LIST.end);
+        let mut strata = Strata::default();
+        for (number, (Risen { window, .. }, records)) in lists.into_iter().zip(&own).enumerate() {
+            let range = &periods.range;
+            let near = most / NEAR_PART;
+            for (stretch, picks) in [
+                (range.start..window.start, near),
+                (window.clone(), most),
+                (window.end..range.end, near),
+            ] {
+                strata.add(
+                    number,
+                    within(records, &stretch),
+                    if is_whole(range) { 0 } else { picks },
+                );
+            }
+            for (at, period) in periods.others.iter().enumerate() {
+                let picks = if at == 0 { near } else { most / OLDER_PART };
+                strata.add(
+                    number,
+                    within(records, period),
+                    if is_whole(period) { 0 } else { picks },
+                );
+            }
+        }
+        strata
+    }
+
+    fn add(&mut self, list: usize, records: &[Occurrence], picks: usize) {
+        for record in records {
+            let stands_for = Vec::new();
+            self.members.insert(record.id, Member { list, stands_for, time: record.time });
+        }
+        let picks = picks.min(records.len());
+        let border = |pick: usize| pick.min(picks) * records.len() / picks;
+        for pick in 0..picks {
+            let first = pick / RUN * RUN;
+            let length = RUN.min(picks - first);
+            let run_start = (border(first) + border(first + RUN) - length) / 2;
+            let record = records[run_start + pick - first];
+            let others = records[border(pick)..border(pick + 1)].iter();
+            let stands_for = others.map(|other| (other.time, other.request)).collect();
+            self.members.insert(record.id, Member { list, stands_for, time: record.time });
+            self.picks.push((record.id, record.time));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_picks_of_a_stratum_stand_for_each_of_its_requests_once() {
+        for (size, picks) in [(0, 4), (1, 4), (5, 5), (6, 5), (7, 4), (1_000, 47)] {
+            let record =
+                |at| Occurrence { time: UnixNanos(at), id: RecordId(at), request: Some(at) };
+            let mut strata = Strata::default();
+            strata.add(0, &Vec::from_iter((0..size).map(record)), picks);
+            let all = strata.picks.iter().flat_map(|(id, _)| &strata.members[id].stands_for);
+            assert_eq!(Vec::from_iter(all.map(|(time, _)| time.0)), Vec::from_iter(0..size));
+            assert_eq!(strata.picks.len(), picks.min(size as usize));
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! Stitches journeys, and reduces each to a request with its visits.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use needle_sql::steps::Seeds;
+use needle_storage::model::{RecordId, Signal, UnixNanos};
+use needle_storage::predicate::{DurationReader, IdKind, Predicate};
+use needle_storage::{ColumnScan, Coverage, ReadError};
+
+use super::causes::{Name, Names, RecordKey, Request, RequestNode, Visit, visits};
+use super::details::{ATTRIBUTES, COLUMNS, DetailReader, Details};
+use super::read::Source;
+use super::slices::RecordCounter;
+use crate::journey::bulk::{self, BulkJourney, BulkReader, Detail, Unserved};
+use crate::response::Node;
+use crate::rollups::totals::HAS_DURATION;
+use crate::stitch::NodeRecords;
+
+/// Exporters send a span some seconds after its end, and log shippers may take longer.
+const ARRIVAL_NS: u64 = 30_000_000_000;
+
+type DetailsById = HashMap<RecordId, Details, ahash::RandomState>;
+
+/// A request as it was read: with the time of its first matching record, and the weight 1.
+pub(super) struct Read {
+    pub(super) request: Request,
+    /// Ascending, and at least one.
+    pub(super) records: Vec<RecordId>,
+    /// How many of them match the query.
+    pub(super) matches: u64,
+    pub(super) unserved: Option<Unserved>,
+}
+
+pub(super) struct RequestReader<'a, R> {
+    reader: &'a R,
+    predicate: &'a Predicate,
+    now: UnixNanos,
+    new_errors: &'a HashSet<RecordId, ahash::RandomState>,
+    pub(super) names: Names,
+    pub(super) coverage: Coverage,
+}
+
+impl<'a, R: BulkReader> RequestReader<'a, R> {
+    pub(super) fn new(
+        source: &'a Source<'a, R>,
+        new_errors: &'a HashSet<RecordId, ahash::RandomState>,
+        coverage: Coverage,
+    ) -> RequestReader<'a, R> {
+        let Source { reader, predicate, now, .. } = source;
+        RequestReader {
+            reader,
+            predicate,
+            now: *now,
+            new_errors,
+            names: Names::default(),
+            coverage,
+        }
+    }
+
+    pub(super) fn counter(&mut self) -> RecordCounter<'_, R> {
+        RecordCounter { reader: self.reader, coverage: &mut self.coverage }
+    }
+
+    /// The requests of some records.
+    pub(super) fn of_records(&mut self, records: &[RecordKey]) -> Result<Vec<Read>, ReadError> {
+        if records.is_empty() {
+            return Ok(Vec::new());
+        }
+        let predicate = Predicate::Among(Arc::new(records.iter().copied().collect()));
+        let seeds = Seeds { predicate, start: None, end: None };
+        let mut all = self.without_ids(&seeds)?;
+        all.extend(self.journeys(&seeds, UnixNanos::MIN)?);
+        Ok(all)
+    }
+
+    /// The journeys of some seeds that have no record before `earliest`.
+    pub(super) fn journeys(
+        &mut self,
+        seeds: &Seeds,
+        earliest: UnixNanos,
+    ) -> Result<Vec<Read>, ReadError> {
+        let reader = self.reader;
+        let detail = (Detail::OwnTree(self.now), &Predicate::All);
+        let mut all = Vec::new();
+        let mut take = |mut journeys: Vec<BulkJourney>| {
+            journeys.retain(|it| it.members.iter().all(|member| member.time >= earliest));
+            let details = self.details(&journeys)?;
+            all.extend(journeys.into_iter().filter_map(|journey| self.request(journey, &details)));
+            Ok::<(), ReadError>(())
+        };
+        let coverage = bulk::journeys_from(reader, (seeds, earliest), detail, &mut take)?;
+        self.coverage.include(coverage);
+        Ok(all)
+    }
+
+    fn details(&mut self, journeys: &[BulkJourney]) -> Result<DetailsById, ReadError> {
+        let members = journeys.iter().flat_map(|journey| &journey.members);
+        let among = Arc::new(members.map(|member| (member.record_id, member.time)).collect());
+        let scan = ColumnScan {
+            predicate: &Predicate::Among(among),
+            start: None,
+            end: None,
+            columns: &COLUMNS,
+            attributes: &ATTRIBUTES,
+            also: Some(self.predicate),
+        };
+        let mut found = DetailsById::default();
+        let names = &mut self.names;
+        let coverage = self.reader.scan(&scan, &mut |view, rows| {
+            let mut reader = DetailReader::new(view, self.new_errors);
+            let matching = self.predicate.select(view, rows);
+            for row in rows {
+                let is_match = matching.binary_search(row).is_ok();
+                let row = *row as usize;
+                let step = view.body(row).map_or(Name::NONE, |body| names.step(body));
+                let details = reader.read(row, is_match, names);
+                found.insert(view.record_id(row), Details { step, ..details });
+            }
+        })?;
+        self.coverage.add_failures(coverage.failures);
+        Ok(found)
+    }
+
+    fn request(&mut self, journey: BulkJourney, details: &DetailsById) -> Option<Read> {
+        let is_match = |id| details.get(id).is_some_and(|details| details.is_match);
+        let matching = journey.members.iter().filter(|it| is_match(&it.record_id));
+        let time = matching.clone().map(|member| member.time).min()?;
+        let tree = journey.tree.as_ref()?;
+        let nodes = tree.journey.nodes.iter().zip(&tree.records);
+        let nodes =
+            Vec::from_iter(nodes.map(|node| request_node(node, time, details, &mut self.names)));
+        let customers = journey.members.iter().filter_map(|member| {
+            let customer = details.get(&member.record_id)?.customer;
+            customer.is_some().then_some(((member.time, member.record_id), customer))
+        });
+        let request = Request {
+            id: journey.id.as_str().into(),
+            time,
+            duration_ns: journey.extent.1.since(journey.extent.0),
+            weight: 1.0,
+            customer: customers.min_by_key(|(order, _)| *order).map_or(Name::NONE, |it| it.1),
+            is_arriving: journey.extent.1.0.abs_diff(self.now.0) < ARRIVAL_NS,
+            visits: visits(&nodes),
+            ..Request::default()
+        };
+        let mut records = Vec::from_iter(journey.members.iter().map(|member| member.record_id));
+        records.sort_unstable();
+        Some(Read {
+            request,
+            records,
+            matches: matching.count() as u64,
+            unserved: journey.unserved,
+        })
+    }
+
+    /// The logs without ids among some seeds. Each counts as a request.
+    pub(super) fn without_ids(&mut self, seeds: &Seeds) -> Result<Vec<Read>, ReadError> {
+        let no_id = Predicate::Not(Box::new(Predicate::HasId(IdKind::Any)));
+        let tests = vec![Predicate::Signal(Signal::Logs), seeds.predicate.clone(), no_id];
+        let scan = ColumnScan {
+            predicate: &Predicate::And(tests),
+            start: seeds.start,
+            end: seeds.end,
+            columns: &COLUMNS,
+            attributes: &ATTRIBUTES,
+            also: Some(&HAS_DURATION),
+        };
+        let mut all = Vec::new();
+        let names = &mut self.names;
+        let coverage = self.reader.scan(&scan, &mut |view, rows| {
+            let mut reader = DetailReader::new(view, self.new_errors);
+            let durations = DurationReader::new(view);
+            for row in rows.iter().map(|row| *row as usize) {
+                let Details { process, customer, failure, error, .. } =
+                    reader.read(row, true, names);
+                let time = view.time(row);
+                let duration_ns = durations.get(row).unwrap_or(0);
+                let visit = Visit {
+                    service: names.of(view.service(row)),
+                    process,
+                    record: (view.record_id(row), time),
+                    is_match: true,
+                    duration_ns,
+                    own_ns: duration_ns,
+                    failures: Vec::from_iter(error.or(failure)),
+                    has_failed: error.or(failure).is_some(),
+                    has_broken: failure.is_some_and(|failure| !failure.is_rejection()),
+                    ..Visit::default()
+                };
+                let visits = vec![visit];
+                let request = Request {
+                    time,
+                    duration_ns,
+                    weight: 1.0,
+                    customer,
+                    visits,
+                    ..Request::default()
+                };
+                all.push(Read {
+                    request,
+                    records: vec![view.record_id(row)],
+                    matches: 1,
+                    unserved: None,
+                });
+            }
+        })?;
+        self.coverage.include(coverage);
+        Ok(all)
+    }
+}
+
+/// Its times count from `zero`.
+fn request_node(
+    (node, records): (&Node, &NodeRecords),
+    zero: UnixNanos,
+    details: &DetailsById,
+    names: &mut Names,
+) -> RequestNode {
+    let of = |record_id| details.get(&record_id).copied().unwrap_or_default();
+    let corrected = |time: UnixNanos| time.since(zero).saturating_add(records.offset_ns);
+    let span = records.span_of(node).map(|record_id| (record_id, node.start));
+    let first_log = records.logs.first().map(|log| (log.record_id, log.time));
+    let record = span.or(first_log).unwrap_or_default();
+    let (own, start) = (of(record.0), corrected(node.start));
+    let logs = || records.logs.iter().map(|log| (log.time, of(log.record_id)));
+    let errors = logs().filter_map(|(_, log)| log.error);
+    let is_named = node.is_span || records.is_request;
+    let [name, step] = [&node.name, &node.label].map(|text| match is_named {
+        true => names.operation(text),
+        false => Name::NONE,
+    });
+    RequestNode {
+        depth: node.depth,
+        service: names.of(&node.service),
+        name,
+        step,
+        kind: node.kind,
+        time: start..start.saturating_add(node.duration_ns.max(0)),
+        is_missing: node.missing,
+        is_span: node.is_span,
+        record,
+        is_match: own.is_match,
+        process: own.process,
+        target: node.target.as_deref().map_or(Name::NONE, |target| names.target(target)),
+        target_kind: node.target_kind,
+        statement: own.statement,
+        is_duplicate: node.is_duplicate(),
+        message: own.message,
+        failure: if node.is_span { own.failure } else { logs().find_map(|(_, log)| log.failure) },
+        logs: logs().map(|(time, log)| (corrected(time), log.step)).collect(),
+        logged_errors: errors.chain(own.error.filter(|_| node.is_span)).collect(),
+    }
+}

@@ -1,0 +1,96 @@
+//! Tests that a sample finds what a read of all requests finds, with the same counts.
+
+use needle_storage::model::SpanKind;
+use needle_test_support::random::Random;
+
+use super::many_services::Spans;
+use super::{Case, named, second_hour};
+use crate::response::{CauseKind, Verdict, WhyRequest};
+use crate::tests::test_shop::at_minute;
+
+/// A twentieth of the records of an hour.
+const BUDGET: u64 = 3_000;
+
+#[derive(Clone, Copy, Default)]
+struct Fault {
+    has_failed: bool,
+    added_ms: i64,
+}
+
+/// 400 requests a minute, of which `web` passes each to `pay`, or one in fifty to `mail`. `fault`
+/// gets the callee, the minute and a lot. Returns the number of hit requests too.
+fn busy(fault: impl Fn(&str, f64, f64) -> Fault) -> (Case, u64) {
+    let mut random = Random::of(1, 0);
+    let mut hit = 0;
+    let case = Spans::of(400, |spans| {
+        let callee = if random.happens(0.02) { "mail" } else { "pay" };
+        let Fault { has_failed, added_ms } = fault(callee, spans.minute, random.share());
+        hit += u64::from(has_failed || added_ms > 0);
+        let end_ms = 20 + random.exponential(15.0) as i64 + added_ms;
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, end_ms + 2], has_failed);
+        spans.add(root, (callee, "POST /", SpanKind::SERVER), [1, end_ms], has_failed);
+    });
+    (case, hit)
+}
+
+/// Checks the cause for several starts of the range, in memory and in shards.
+#[track_caller]
+fn check((case, hit): (Case, u64), service: &str, kind: CauseKind) {
+    for start in [60.0, 61.3, 63.7] {
+        let answer =
+            case.ask(WhyRequest { start: Some(at_minute(start)), ..second_hour() }, BUDGET);
+        assert_eq!(named(&answer), [(service, kind)], "from {start}: {answer:#?}");
+        let cause = &answer.causes[0];
+        assert!(answer.requests * 20 < answer.requests_total, "{answer:#?}");
+        assert_eq!((cause.requests, cause.is_estimate), (hit, false), "from {start}: {cause:#?}");
+        case.store.merge();
+    }
+}
+
+#[test]
+fn an_outage_of_forty_seconds_is_counted_exactly() {
+    let is_down = |minute| (85.0..85.67).contains(&minute);
+    let case = busy(|callee, minute, _| Fault {
+        has_failed: callee == "pay" && is_down(minute),
+        added_ms: 0,
+    });
+    check(case, "pay", CauseKind::Errors);
+}
+
+#[test]
+fn errors_in_one_of_two_hundred_requests_are_counted_exactly() {
+    let case = busy(|callee, minute, lot| Fault {
+        has_failed: callee == "pay" && minute > 90.0 && lot < 0.005,
+        added_ms: 0,
+    });
+    check(case, "pay", CauseKind::Errors);
+}
+
+#[test]
+fn delays_in_one_of_two_hundred_requests_are_counted_exactly() {
+    let added_ms = |is_hit| if is_hit { 2_000 } else { 0 };
+    let case = busy(|callee, minute, lot| Fault {
+        has_failed: false,
+        added_ms: added_ms(callee == "pay" && minute > 90.0 && lot < 0.005),
+    });
+    check(case, "pay", CauseKind::Slow);
+}
+
+#[test]
+fn a_service_that_the_slices_lack_gets_a_baseline() {
+    let added_ms = |is_hit| if is_hit { 2_000 } else { 0 };
+    let case = busy(|callee, minute, _| Fault {
+        has_failed: false,
+        added_ms: added_ms(callee == "mail" && minute > 100.0),
+    });
+    check(case, "mail", CauseKind::Slow);
+}
+
+#[test]
+fn usual_errors_and_delays_stay_quiet() {
+    let (case, _) = busy(|_, _, lot| Fault {
+        has_failed: lot < 0.01,
+        added_ms: if lot > 0.99 { 2_000 } else { 0 },
+    });
+    assert_eq!(case.ask(second_hour(), BUDGET).verdict, Verdict::Quiet);
+}
