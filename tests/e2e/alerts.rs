@@ -13,6 +13,7 @@ name = "errors"
 query = "level:error | count() by service, k8s.pod | where count>1"
 every = "1s"
 labels = { severity = "page" }
+annotations = { hint = "{{ $labels.service }}{{$labels.none}} has {{ $value }} {{ if }}" }
 "#;
 const HOSTILE: &str = "<!channel> ``` {{ .X }} & \u{1b}[2J\nnext";
 
@@ -94,6 +95,9 @@ fn each_kind_of_receiver_gets_the_start_and_the_end_with_log_text_as_text() {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     assert!(text(&alert["annotations"]["samples"]).contains(r"{{ .X }} & \u{1b}[2J\nnext"));
     assert_eq!(alert["annotations"]["journey_url"], "https://n.example/x/journey/request-000001");
+    assert_eq!(alert["annotations"]["hint"], "till has 2 {{ if }}");
+    let (listed, _) = crate::mcp::call(&setup.server, "", "alerts", json!({}));
+    assert!(listed.contains("firing: 1,") && listed.contains("service=till"), "{listed}");
     let link = url::Url::parse(&text(&alert["generatorURL"])).unwrap();
     let query = link.query_pairs().find(|(name, _)| name == "q").unwrap().1;
     assert_eq!((link.path(), setup.server.search(&query).len()), ("/x/explore", 2));

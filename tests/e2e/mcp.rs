@@ -84,7 +84,7 @@ fn the_command_answers_each_request_also_without_a_server() {
     let [greeting, list] = &answers(&server.url())[..] else { panic!("not two answers") };
     assert_eq!(greeting["result"]["protocolVersion"], "2025-06-18");
     let tools = list["result"]["tools"].as_array().unwrap();
-    assert!(tools.len() == 8 && tools.iter().all(|it| it["annotations"]["readOnlyHint"] == true));
+    assert!(tools.len() == 9 && tools.iter().all(|it| it["annotations"]["readOnlyHint"] == true));
     let (url, mut server) = (server.url(), server);
     server.kill();
     let failed = answers(&url).remove(1);
@@ -100,7 +100,7 @@ fn the_official_sdk_calls_the_tools_in_both_revisions_and_transports() {
     let reports = json_lines(&stdout_of(&output));
     assert_eq!(reports.len(), 4);
     for report in &reports {
-        assert_eq!((&report["tools"], &report["refuses"]), (&json!(8), &json!(true)), "{report}");
+        assert_eq!((&report["tools"], &report["refuses"]), (&json!(9), &json!(true)), "{report}");
         assert!(report["why"].as_str().unwrap().contains("cause: stock"), "{report}");
         assert_eq!(report["version"] == "2026-07-28", report["mode"] == "auto", "{report}");
     }

@@ -60,7 +60,7 @@ pub(super) fn lines(
     let cause = alert.cause.as_ref().map(|cause| cause.summary.clone()).unwrap_or_default();
     // The cause of a rule with `why` begins with its summary.
     details.extend(Some(("what", alert.summary.clone())).filter(|it| !cause.starts_with(&it.1)));
-    details.push(("cause", cause));
+    details.push(("root cause", cause));
     details.extend(alert.samples.iter().map(|line| ("sample", line.clone())));
     details.push(("journey", alert.journey.clone().unwrap_or_default()));
     details.push(("link", format!("{url}{}", alert.link)));
@@ -105,7 +105,7 @@ mod tests {
         errors  firing since 09:10:00
           labels     service=web team="a b"
           what       service=web: count=9 within 5m
-          cause      pay fails.
+          root cause pay fails.
           sample     web ERROR \x1b[2J
           journey    r-1
           link       http://n/explore?view=records&q=level%3Aerror+service%3Aweb

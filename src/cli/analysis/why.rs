@@ -1,4 +1,4 @@
-//! `needle why`: prints where a trouble began.
+//! `needle why`: prints the root causes of incidents.
 
 use anstyle::Style;
 use anyhow::Context as _;
@@ -17,10 +17,10 @@ use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
-/// Name the services in which a trouble began, with the evidence
+/// Name the root cause of each incident, with the evidence
 ///
 /// It compares the requests of a time range, by default the last hour, with a time without the
-/// trouble. The exit code is 0 if there is a cause, and 1 if there is none.
+/// incident. The exit code is 0 if there is a cause, and 1 if there is none.
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
   needle why
@@ -31,7 +31,7 @@ pub(crate) struct WhyCommand {
     query: Vec<String>,
     #[command(flatten)]
     selection: SelectionArguments,
-    /// Start of a time without the trouble [default: the server looks for one].
+    /// Start of a time without the incident [default: the server looks for one].
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     baseline_since: Option<String>,
     /// End of that time [default: the start of the time range].
@@ -109,10 +109,13 @@ fn lines(cause: &Cause, now: &Zoned, paint: TextStyler, columns: Option<usize>) 
         Some(ended) => format!("from {} to {}", clock(cause.began, now), clock(ended, now)),
         None => format!("since {}", clock(cause.began, now)),
     };
-    let service = paint.on(Style::new().bold(), &shown(&cause.service));
+    let service = paint.on(Style::new().bold(), &shown(&cause.title()));
     let hurt = match cause.requests {
         0 => String::new(),
-        count => format!(", {}", plural(count, if cause.has_ids { "request" } else { "log" })),
+        count => {
+            let about = if cause.is_estimate { "about " } else { "" };
+            format!(", {about}{}", plural(count, if cause.has_ids { "request" } else { "log" }))
+        }
     };
     let mut lines = vec![format!("{service}  {}  {when}{hurt}", name_of(cause.kind))];
     lines.extend(labelled(details(cause), paint, columns));
@@ -120,10 +123,15 @@ fn lines(cause: &Cause, now: &Zoned, paint: TextStyler, columns: Option<usize>) 
 }
 
 fn details(cause: &Cause) -> Vec<(&'static str, String)> {
-    let mut details = vec![("what", cause.summary.clone())];
-    details.extend(cause.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
+    let mut details = vec![("root cause", cause.summary.clone())];
+    details.extend(
+        cause.culprit.iter().flat_map(|it| it.statement.clone()).map(|it| ("statement", it)),
+    );
+    details.push(("confidence", format!("{:.0} %", 100.0 * cause.confidence)));
+    let alternatives = cause.alternative.iter();
+    details.extend(alternatives.map(|it| ("or", format!("{}. {}", it.culprit.name, it.summary))));
     let affected = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));
-    details.push(("hurts", affected.join(", ")));
+    details.push(("affected", affected.join(", ")));
     details.extend(cause.fields.iter().map(|CauseField { field, value, share, usual_share }| {
         let [share, usual] = [share, usual_share].map(|it| commas((it * 100.0).round() as u64));
         ("goes with", format!("{field}={value} in {share} %, in others {usual} %"))
@@ -131,6 +139,9 @@ fn details(cause: &Cause) -> Vec<(&'static str, String)> {
     let journeys = cause.evidence.first().map(|first| first.journeys.join(" "));
     details.push(("journeys", journeys.unwrap_or_default()));
     details.push(("query", cause.query.clone()));
+    let count = cause.evidence.first().and_then(|first| first.count);
+    details.extend(count.map(|count| ("finds", plural(count, "record"))));
+    details.extend(cause.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
     details
 }
 
@@ -152,13 +163,14 @@ mod tests {
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
         insta::assert_snapshot!(lines(&cause, &now, TextStyler::default(), Some(50)).join("\n"), @r"
         pay\x1bment  errors  from 2026-11-19 23:59:00 to 09:10:00, 1,200 requests
-          what       payment fails in 40 % of its requests
+          root cause payment fails in 40 % of its requests
                      (usually 0 %).
-          also       slow
-          hurts      web, shop
+          confidence 90 %
+          affected   web, shop
           goes with  pod=b in 100 %, in others 25 %
           journeys   r-1 r-2
           query      status:error
+          also       slow
         ");
     }
 }

@@ -1,7 +1,10 @@
 //! Writes the requests that carry alerts.
 
+use std::sync::LazyLock;
+
 use needle_query::model::UnixNanos;
 use needle_query::{Alert, Labels, RuleText, journey_link, one_line, time_text};
+use regex::{Captures, Regex};
 use serde_json::{Value, json};
 
 use crate::settings::MessageFormat;
@@ -88,7 +91,11 @@ impl Writer<'_> {
         ];
         let own = own.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
         let values = alert.values.iter().map(|(name, it)| (format!("value_{name}"), it.clone()));
-        own.chain(values).chain(self.rule.annotations.clone()).collect()
+        own.chain(values).chain(self.annotations_of_rule(alert)).collect()
+    }
+
+    fn annotations_of_rule(&self, alert: &Alert) -> impl Iterator<Item = (String, String)> {
+        self.rule.annotations.iter().map(|(name, text)| (name.clone(), filled(text, alert)))
     }
 
     fn slack<'a>(&self, alerts: &'a [Alert]) -> Vec<Message<'a>> {
@@ -119,8 +126,8 @@ impl Writer<'_> {
             let evidence = alert.evidence.clone().unwrap_or_default();
             let journey = evidence.journey.map(|id| link(&journey_link(&id), "example journey"));
             head.extend(journey.map(|journey| format!(" · {journey}")));
-            for (name, text) in &self.rule.annotations {
-                head += &format!("\n{name}: {}", escaped(&one_line(text, SLACK_BYTES_MAX)));
+            for (name, text) in self.annotations_of_rule(alert) {
+                head += &format!("\n{name}: {}", escaped(&one_line(&text, SLACK_BYTES_MAX)));
             }
             match evidence.cause {
                 Some(cause) if self.rule.why => lines = vec![cause.summary],
@@ -136,6 +143,20 @@ impl Writer<'_> {
     fn url(&self, path: &str) -> String {
         format!("{}{path}", self.external_url)
     }
+}
+
+/// Fills `{{ $labels.NAME }}` and `{{ $value }}` as Prometheus does ("Alerting rules", section
+/// "Templating"): a missing label is empty. The value is that of each computed column.
+fn filled(text: &str, alert: &Alert) -> String {
+    static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = r"\{\{\s*(?:(?:\$labels|\.Labels)\.(\w+)|\$value|\.Value)\s*\}\}";
+        Regex::new(pattern).expect("a constant pattern")
+    });
+    let value = |found: &Captures<'_>| match found.get(1) {
+        Some(name) => alert.labels.get(name.as_str()).cloned().unwrap_or_default(),
+        None => Vec::from_iter(alert.values.values().map(String::as_str)).join(", "),
+    };
+    VARIABLE.replace_all(text, value).into_owned()
 }
 
 /// Slack reads links and mentions only between `<` and `>` ("Formatting text for app surfaces",

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use needle_api::Completeness;
+use needle_api::alert::AlertsAnswer;
 use needle_query::{
     Cause, CompareRequest, FieldValuesRequest, Scope, ServicesRequest, WhyRequest, encoded,
     human_duration, time_text,
@@ -9,6 +11,7 @@ use needle_query::{
 
 use super::arguments::Call;
 use super::text::Text;
+use crate::api::v1::alerts::current;
 use crate::error::ApiError;
 
 const LISTED_DEFAULT: usize = 100;
@@ -35,17 +38,28 @@ fn write_cause(text: &mut Text, cause: &Cause) {
     text.line("");
     let hurt = match cause.requests {
         0 => String::new(),
-        count => format!(", {count} hurt {}", if cause.has_ids { "requests" } else { "logs" }),
+        count => {
+            let about = if cause.is_estimate { "about " } else { "" };
+            format!(", {about}{count} affected {}", if cause.has_ids { "requests" } else { "logs" })
+        }
     };
     text.line(&format!(
-        "cause: {} ({}), began {}, {ended}{hurt}",
-        cause.service,
+        "root cause: {} ({}), began {}, {ended}{hurt}, confidence {}",
+        cause.title(),
         needle_api::name_of(cause.kind),
-        time_text(cause.began)
+        time_text(cause.began),
+        cause.confidence
     ));
+    text.line(&format!("  {}", cause.summary));
+    if let Some(statement) = cause.culprit.as_ref().and_then(|it| it.statement.as_ref()) {
+        text.line(&format!("  statement: {statement}"));
+    }
+    if let Some(other) = &cause.alternative {
+        text.line(&format!("  or: {}. {}", other.culprit.name, other.summary));
+    }
     if !cause.affected.is_empty() {
-        let victims = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));
-        text.line(&format!("  hurts: {}", victims.join(", ")));
+        let affected = Vec::from_iter(cause.affected.iter().map(|it| it.service.as_str()));
+        text.line(&format!("  affected: {}", affected.join(", ")));
     }
     for field in &cause.fields {
         let (share, usual) = (percent(field.share), percent(field.usual_share));
@@ -57,10 +71,34 @@ fn write_cause(text: &mut Text, cause: &Cause) {
     for evidence in &cause.evidence {
         text.line(&format!("  evidence: {}", evidence.summary));
         text.line(&format!("    query: {}", evidence.query));
+        evidence.count.iter().for_each(|count| text.line(&format!("    records: {count}")));
         if !evidence.journeys.is_empty() {
             text.line(&format!("    journeys: {}", evidence.journeys.join(" ")));
         }
     }
+}
+
+pub(super) async fn alerts(call: Call) -> Result<String, ApiError> {
+    let AlertsAnswer { alerts, rules, problems } = current(&call.web, call.tenant.clone()).await?;
+    let mut text = call.answer("/alerts");
+    let limit = call.limit.unwrap_or(LISTED_DEFAULT);
+    let firing = alerts.iter().filter(|alert| alert.fired.is_some()).count();
+    text.line(&format!("firing: {firing}, pending: {}, rules: {rules}", alerts.len() - firing));
+    for alert in alerts.iter().take(limit) {
+        let since = time_text(alert.fired.unwrap_or(alert.since));
+        text.line("");
+        text.line(&format!("{} since {since}: {}", needle_api::name_of(alert.state), alert.rule));
+        text.line(&format!("  {}", alert.summary));
+        let labels = alert.labels.iter().map(|(name, value)| format!("{name}={value}"));
+        text.line(&format!("  labels: {}", Vec::from_iter(labels).join(", ")));
+        if let Some(cause) = &alert.cause {
+            text.line(&format!("  root cause: {}: {}", cause.service, cause.summary));
+        }
+        alert.journey.iter().for_each(|id| text.line(&format!("  journey: {id}")));
+        alert.samples.iter().for_each(|line| text.line(&format!("  sample: {line}")));
+    }
+    text.limited(limit, alerts.len(), "alerts");
+    Ok(text.finish(&problems, &Completeness::default()))
 }
 
 pub(super) async fn services(call: Call) -> Result<String, ApiError> {

@@ -36,12 +36,13 @@ const UNTIL: Argument = Argument::text("until", "End, in the same forms. Default
 const LIMIT: Argument = Argument::number("limit", "The largest number of results, up to 1000.");
 const USUAL: &[Argument] = &[QUERY, SINCE, UNTIL, LIMIT];
 
-pub(super) const TOOLS: [Tool; 8] = [
+pub(super) const TOOLS: [Tool; 9] = [
     Tool {
         name: "why",
-        about: "Names the services in which a trouble began: errors, slowness, silence or changed \
-            behaviour against an earlier time. Each cause has its start, its victims, the fields \
-            that set it apart, and example ids for `journey`. The query selects requests.",
+        about: "Names the root cause of each incident: the service, database, partner, zone or \
+            customer behind errors, slowness or silence that an earlier time lacks. Each cause has \
+            its start, the affected services, the fields that set it apart, and example ids for \
+            `journey`. The query selects requests.",
         arguments: &[
             QUERY,
             SINCE,
@@ -105,6 +106,13 @@ pub(super) const TOOLS: [Tool; 8] = [
             Argument::text("baseline", "A query for the others. Default: all other records."),
         ],
         run: |call| Box::pin(summaries::compare(call)),
+    },
+    Tool {
+        name: "alerts",
+        about: "Lists the alerts that fire or are pending now, each with its root cause if needle \
+            has found one.",
+        arguments: &[LIMIT],
+        run: |call| Box::pin(summaries::alerts(call)),
     },
 ];
 

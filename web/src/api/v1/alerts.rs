@@ -45,14 +45,18 @@ pub(crate) async fn alerts(
     CurrentTenant(tenant): CurrentTenant,
     _: Parameters<NoParameters>,
 ) -> Result<Response, ApiError> {
-    let list = rules_of(&web, tenant).await?;
-    Ok(response::json(move || {
-        let (rules, problems) = (list.rules.len(), problems(&list));
-        let mut alerts = all(list, |state| state.alerts);
-        alerts.sort_by_key(|alert| Reverse((alert.fired, alert.since)));
-        AlertsAnswer { alerts, rules, problems }
-    })
-    .await)
+    let answer = current(&web, tenant).await?;
+    Ok(response::json(move || answer).await)
+}
+
+/// The alerts that a reader sees, the firing ones first.
+pub(crate) async fn current(web: &Web, tenant: Tenant) -> Result<AlertsAnswer, ApiError> {
+    let list = rules_of(web, tenant).await?;
+    let rules = list.rules.len();
+    let problems = problems(&list);
+    let mut alerts = all(list, |state| state.alerts);
+    alerts.sort_by_key(|alert| Reverse((alert.fired, alert.since)));
+    Ok(AlertsAnswer { alerts, rules, problems })
 }
 
 /// The alerts that have ended.

@@ -3,7 +3,7 @@
 
 mod aggregate;
 mod alert_rules;
-mod alerts;
+pub(crate) mod alerts;
 mod boards;
 mod call;
 mod cluster;

@@ -16,13 +16,13 @@ use crate::error::ApiError;
 pub(crate) struct WhyParameters {
     /// In the query language: the requests with a matching record, such as `env:production`.
     q: Option<String>,
-    /// Start of a time without the trouble. Without a baseline, the server looks for one.
+    /// Start of a time without the incident. Without a baseline, the server looks for one.
     baseline_start: Option<String>,
     /// Its end, exclusive; `start` by default.
     baseline_end: Option<String>,
 }
 
-/// The services in which the trouble of a time range began, with the evidence.
+/// The root causes of the incidents of a time range, with the evidence.
 #[utoipa::path(
     get,
     path = "/api/v1/why",
