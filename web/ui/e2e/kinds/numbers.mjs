@@ -62,8 +62,8 @@ export async function overview(page, scope) {
 
   const { causes } = await ask("why", scope);
   assert.deepEqual(
-    await page.locator(".incident h2 .service-name").allTextContents(),
-    causes.map((cause) => cause.service),
+    await page.locator(".incident h2 :is(.service-name, .culprit-name)").allTextContents(),
+    causes.map((cause) => cause.culprit.name),
   );
   const examples = page.getByRole("list", { name: "Examples" }).getByRole("listitem");
   for (const text of await examples.allTextContents())

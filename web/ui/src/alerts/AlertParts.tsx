@@ -56,7 +56,7 @@ export function Finding({ alert: { summary, cause } }: { alert: Alert }) {
       {cause && (
         <p className="text-sm text-muted">
           <span className="font-medium text-text">
-            Cause: <DataLine text={cause.service} />
+            Root cause: <DataLine text={cause.service} />
           </span>
           , since <When time={cause.began} />
           {cause.summary !== summary && (

@@ -66,7 +66,7 @@ export function QueryField({ text, why, readOnly, onChange, onEnter }: QueryFiel
 }
 
 function Hint({ why, isTable }: { why: boolean; isTable: boolean }) {
-  if (why) return "Each cause of trouble is an alert. The query selects requests; empty means all.";
+  if (why) return "Each incident is one alert. The query selects requests; empty means all.";
   return isTable ? (
     <>
       Each row of the table is an alert. A threshold is a step: <code>{"| where count>3"}</code>

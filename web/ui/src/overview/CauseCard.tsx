@@ -1,7 +1,8 @@
-// One cause as the server has found it: what, since when, whom it hurts, and where to go on.
+// One root cause as the server has found it: what, since when, whom it affects, and where to go on.
 
 import { Link } from "@tanstack/react-router";
 import type { Cause, WhyAnswer } from "../api";
+import { TargetLink } from "../calls/TargetLink";
 import { Spark } from "../design/Spark";
 import { useScope } from "../scope/ScopeProvider";
 import { ServiceLink } from "../services/ServiceLink";
@@ -54,23 +55,17 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   };
   const { comparison } = cause;
   const isSlow = cause.kind === "slow" || cause.kind === "network";
-  const isEstimate = answer.requests_total > answer.requests;
   return (
     <article className="incident panel" data-kind={cause.kind}>
       <h2 className="flex min-w-0 flex-wrap items-baseline gap-x-2 font-semibold">
-        <ServiceLink
-          name={cause.service}
-          q={search.q && comparison?.query}
-          wraps
-          className="font-semibold hover:underline"
-        />
+        <CulpritName cause={cause} q={search.q && comparison?.query} />
         <span className={cause.kind === "errors" ? "text-error" : "text-warn"}>{cause.kind}</span>
         <span className="text-sm font-normal text-muted tabular-nums">
           {cause.ended
             ? `${clock(cause.began)}–${clock(cause.ended)}`
             : `since ${clock(cause.began)}`}
           {cause.requests > 0 &&
-            ` · ${isEstimate ? "about " : ""}${counted(cause.requests, cause.has_ids ? "request" : "log")}`}
+            ` · ${cause.is_estimate ? "about " : ""}${counted(cause.requests, cause.has_ids ? "request" : "log")}`}
         </span>
       </h2>
       <p className="text-sm wrap-anywhere">{visibleText(cause.summary)}</p>
@@ -81,7 +76,7 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
           className="h-9 w-full"
         />
       )}
-      <Details cause={cause} />
+      <Details cause={cause} range={{ ...tz, from: answer.start, to: answer.end }} />
       <div className="mt-auto flex flex-wrap gap-2 pt-1">
         {comparison && (
           <Link
@@ -112,13 +107,74 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   );
 }
 
-function Details({ cause: { affected, fields, evidence } }: { cause: Cause }) {
+const TARGET_KINDS = new Set(["database", "cache", "queue", "model", "partner"]);
+const NAME_CLASS = "culprit-name font-semibold wrap-anywhere";
+
+/** A service and a target have a page. */
+function CulpritName({ cause: { culprit, service }, q }: { cause: Cause; q: string | undefined }) {
+  if (!culprit || culprit.kind === "service") {
+    return <ServiceLink name={service} q={q} wraps className="font-semibold hover:underline" />;
+  }
+  const { kind, name } = culprit;
+  return (
+    <>
+      {TARGET_KINDS.has(kind) ? (
+        <TargetLink name={name} withQuery={false} className={`${NAME_CLASS} hover:underline`}>
+          {visibleText(name)}
+        </TargetLink>
+      ) : (
+        <span className={NAME_CLASS}>{visibleText(name)}</span>
+      )}
+      <span className="badge">{kind}</span>
+    </>
+  );
+}
+
+interface DetailsProps {
+  cause: Cause;
+  /** The time range in which the server has counted the evidence. */
+  range: { from: string; to: string; tz?: string };
+}
+
+function Details({ cause, range }: DetailsProps) {
+  const { affected, alternative, confidence, culprit, fields, evidence } = cause;
   const [first, ...others] = evidence;
+  const records = ({ query, count }: Cause["evidence"][number]) => (
+    <Link
+      to="/explore"
+      search={{ ...range, q: query, view: "records" }}
+      className="link whitespace-nowrap underline"
+    >
+      {count === null ? "Records" : counted(count, "record")}
+    </Link>
+  );
   return (
     <dl className="incident-reason">
+      {culprit?.statement && (
+        <div>
+          <dt>Statement</dt>
+          <dd className="line-clamp-3 font-mono text-xs">{visibleText(culprit.statement)}</dd>
+        </div>
+      )}
+      <div>
+        <dt>Confidence</dt>
+        <dd>
+          {percent(confidence)}
+          {first && <> · {records(first)}</>}
+        </dd>
+      </div>
+      {alternative && (
+        <div>
+          <dt>Or</dt>
+          <dd>
+            <span className="font-semibold">{visibleText(alternative.culprit.name)}</span>.{" "}
+            {visibleText(alternative.summary)}
+          </dd>
+        </div>
+      )}
       {affected.length > 0 && (
         <div>
-          <dt>Hurts</dt>
+          <dt>Affected</dt>
           <dd>{affected.map((one) => visibleText(one.service)).join(", ")}</dd>
         </div>
       )}
@@ -151,8 +207,10 @@ function Details({ cause: { affected, fields, evidence } }: { cause: Cause }) {
         <div>
           <dt>Also</dt>
           <dd className="space-y-1">
-            {others.map(({ summary, query }) => (
-              <div key={`${summary} ${query}`}>{visibleText(summary)}</div>
+            {others.map((one) => (
+              <div key={`${one.summary} ${one.query}`}>
+                {visibleText(one.summary)} {records(one)}
+              </div>
             ))}
           </dd>
         </div>

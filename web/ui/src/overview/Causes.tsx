@@ -23,7 +23,7 @@ export function Causes() {
       <header className="flex items-start gap-4">
         <div className="flex min-w-0 flex-1 flex-wrap items-baseline gap-x-4">
           <h1 className="text-xl font-semibold tracking-tight">
-            {isPending ? `Looking for causes in ${when}…` : titleOf(answer, when)}
+            {isPending ? `Looking for root causes in ${when}…` : titleOf(answer, when)}
           </h1>
           <QueryNote />
         </div>
@@ -39,7 +39,7 @@ export function Causes() {
             {isPending &&
               [0, 1, 2].map((i) => <div key={i} className="incident panel" data-kind="none" />)}
             {answer?.causes.map((one) => (
-              <CauseCard key={one.service} cause={one} answer={answer} />
+              <CauseCard key={one.summary} cause={one} answer={answer} />
             ))}
           </div>
           <Notes notes={answer?.notes} className="text-sm text-muted" />
@@ -55,7 +55,7 @@ function titleOf(answer: WhyAnswer | undefined, when: string): string {
   if (answer.verdict === "too_little_data") return `Too little data to judge ${when}`;
   const count = answer.causes.length;
   if (count === 0) return `No significant change in ${when}`;
-  return `${count} ${count === 1 ? "cause" : "causes"} of trouble in ${when}`;
+  return `${count} ${count === 1 ? "incident" : "incidents"} in ${when}`;
 }
 
 /** Without a cause, the notes are all that the server has found. */
