@@ -4,7 +4,7 @@
 //! 2. [`delays`], [`errors`], [`steps`] and [`traffic`] find the series that have become worse.
 //! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, and [`load`] whether
 //!    more requests do.
-//! 4. [`incidents`] joins the findings of one fault, and ranks the faults by their [`harm`].
+//! 4. [`incidents`] joins findings by their [`relations`], and ranks the faults by their [`harm`].
 
 mod blame;
 mod callees;
@@ -16,6 +16,7 @@ mod incidents;
 mod labels;
 mod load;
 mod names;
+mod relations;
 mod request;
 mod rise;
 mod rows;

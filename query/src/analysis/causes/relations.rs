@@ -1,0 +1,288 @@
+//! Tells which findings belong to one fault.
+//!
+//! A finding may only *follow* from one with another culprit. Findings with one culprit are one
+//! fault, unless they are at different times, or hurt different requests in different ways.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use needle_storage::model::UnixNanos;
+
+use super::finding::{Culprit, Finding, Symptom};
+use super::names::Name;
+use super::rows::{Measure, percentile};
+use super::timeline::{Point, Timeline};
+
+/// A finding follows from others that explain this share of its requests.
+const EXPLAINED_SHARE: f64 = 0.6;
+/// Findings begin together if their first requests are at most this far apart.
+const TOGETHER_NS: i64 = 120_000_000_000;
+/// A delay can fill the pools of its callers with this share of their requests and of their delay.
+const FILLING_SHARE: f64 = 0.25;
+/// So many services that fall silent together are one incident, such as a collector or a network.
+const SILENT_TOGETHER_MIN: usize = 3;
+/// A rare error in fewer requests is a part of any incident of its time.
+const RARE_APART_MIN: usize = 3;
+
+pub(super) struct Relations<'a> {
+    timeline: &'a Timeline,
+    findings: &'a [Finding],
+    /// The hurt points of each request, each with the number of its finding.
+    by_request: HashMap<u32, Vec<(Point, usize)>, ahash::RandomState>,
+}
+
+impl<'a> Relations<'a> {
+    pub(super) fn of(timeline: &'a Timeline, findings: &'a [Finding]) -> Relations<'a> {
+        let mut by_request: HashMap<_, Vec<_>, _> = HashMap::default();
+        for (at, finding) in findings.iter().enumerate() {
+            for point in &finding.rise.hurt {
+                by_request.entry(point.request).or_default().push((*point, at));
+            }
+        }
+        Relations { timeline, findings, by_request }
+    }
+
+    /// The finding that explains most requests of one, if others explain enough of them.
+    pub(super) fn origin_in_requests(&self, finding: &Finding) -> Option<usize> {
+        let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
+        let mut explained = 0;
+        for point in &finding.rise.hurt {
+            let mut is_explained = false;
+            for (other, at) in &self.by_request[&point.request] {
+                let origin = &self.findings[*at];
+                if origin.blame.culprit != finding.blame.culprit
+                    && self.follows((finding, point), (origin, other))
+                {
+                    *counts.entry(*at).or_default() += 1;
+                    is_explained = true;
+                }
+            }
+            explained += usize::from(is_explained);
+        }
+        let (origin, _) = counts.into_iter().rev().max_by_key(|(_, count)| *count)?;
+        (explained as f64 >= EXPLAINED_SHARE * finding.rise.hurt.len() as f64).then_some(origin)
+    }
+
+    /// Whether a bad row may follow from another one of its request.
+    fn follows(
+        &self,
+        (finding, point): (&Finding, &Point),
+        (origin, other): (&Finding, &Point),
+    ) -> bool {
+        let request = self.timeline.request(point);
+        let is_within =
+            point.call.is_none() && request.above(other.visit).any(|it| it == point.visit);
+        let is_below = is_within && (other.visit != point.visit || other.call.is_some());
+        match (finding.symptom, origin.symptom) {
+            // A caller passes a failure on, or waits and retries.
+            (
+                Symptom::Errors { .. }
+                | Symptom::Slow {
+                    measure: Measure::OwnTime | Measure::Calls | Measure::Waits, ..
+                },
+                Symptom::Errors { .. } | Symptom::Unanswered,
+            ) => is_below && (!origin.is_rare || finding.is_rare),
+            // Errors in a small part of the slow requests are a fault of their own, unless they
+            // are timeouts.
+            (Symptom::Errors { .. }, Symptom::Slow { .. }) => {
+                let is_timeout = self.timeline.failures(point).iter().any(|it| it.is_overload);
+                is_within && (is_timeout || 2 * finding.rise.hurt.len() >= origin.rise.hurt.len())
+            }
+            (Symptom::MissingStep { .. } | Symptom::Unanswered, Symptom::Errors { .. }) => true,
+            (Symptom::MissingStep { .. }, Symptom::MissingStep { .. }) => is_below,
+            _ => false,
+        }
+    }
+
+    /// Whether a finding may follow from another one of its time, in other requests.
+    pub(super) fn follows_in_time(&self, at: usize, other: usize) -> bool {
+        let finding = &self.findings[at];
+        let origin = &self.findings[other];
+        let timeline = self.timeline;
+        let is_during = self.is_during(finding, origin);
+        let is_together = self.begin_together(finding, origin);
+        let has_ids =
+            |it: &Finding| it.rise.hurt.first().is_none_or(|it| timeline.request(it).has_id());
+        let is_error = |it: &Finding| matches!(it.symptom, Symptom::Errors { .. });
+        match finding.symptom {
+            _ if !is_during || origin.blame.culprit == finding.blame.culprit => false,
+            Symptom::Silent { .. } => is_together && self.explains_silence(at, other),
+            _ if finding.is_rare => {
+                (!origin.is_rare || other < at)
+                    && (finding.rise.hurt.len() < RARE_APART_MIN || !has_ids(finding))
+            }
+            _ if origin.is_rare => false,
+            // Nothing tells where logs without ids belong, so the first error is the origin.
+            _ if !has_ids(finding) => {
+                is_together
+                    && is_error(finding)
+                    && (has_ids(origin)
+                        || is_error(origin) && origin.rise.began < finding.rise.began)
+            }
+            _ if !self.waits(finding) => false,
+            _ => origin.blame.load.is_some() || is_together && self.shares_delay(finding, origin),
+        }
+    }
+
+    fn began(&self, finding: &Finding) -> UnixNanos {
+        self.timeline.time(finding.rise.began)
+    }
+
+    fn begin_together(&self, one: &Finding, other: &Finding) -> bool {
+        self.began(one).since(self.began(other)).abs() <= TOGETHER_NS
+    }
+
+    /// Whether a finding begins about while another one lasts.
+    fn is_during(&self, finding: &Finding, other: &Finding) -> bool {
+        let last = if other.is_rare {
+            other.rise.hurt.last().map(|it| it.request)
+        } else {
+            other.rise.ended
+        };
+        let end = last.map_or(self.timeline.periods.range.end, |last| self.timeline.time(last));
+        self.began(other).since(self.began(finding)) <= TOGETHER_NS
+            && self.began(finding).since(end) <= TOGETHER_NS
+    }
+
+    /// Whether a finding is a delay or a timeout.
+    fn waits(&self, finding: &Finding) -> bool {
+        matches!(finding.symptom, Symptom::Slow { .. })
+            || finding.failure(self.timeline).is_some_and(|failure| failure.is_overload)
+    }
+
+    /// Whether a delay spreads from an origin to a finding. A slow callee fills the pools and the
+    /// queues of its callers. A service without spare time measures its calls as a little slower.
+    fn shares_delay(&self, finding: &Finding, origin: &Finding) -> bool {
+        let lost_ns = |it: &Finding| {
+            let mut values = Vec::from_iter(it.rise.hurt.iter().map(|point| point.value));
+            percentile(&mut values, 0.5) as f64
+        };
+        if !self.waits(origin) {
+            return false;
+        }
+        let is_error = |it: &Finding| matches!(it.symptom, Symptom::Errors { .. });
+        let is_queue = matches!(finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. });
+        // The time of a service that only logs includes that of its database.
+        let only_logs = finding.rise.hurt.iter().all(|point| !self.timeline.visit(point).is_span);
+        if only_logs && !is_error(finding) && matches!(origin.blame.culprit, Culprit::Target(_)) {
+            self.has_several_users(origin.blame.culprit)
+        } else if self.is_called_by(origin, finding.blame.culprit) {
+            let is_on_the_way =
+                matches!(finding.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
+            let is_long = is_error(origin) || lost_ns(origin) >= FILLING_SHARE * lost_ns(finding);
+            is_queue
+                || !is_on_the_way && is_long && origin.added() >= FILLING_SHARE * finding.added()
+        } else {
+            let is_short = !is_error(finding) && lost_ns(finding) < FILLING_SHARE * lost_ns(origin);
+            is_short && self.is_called_by(finding, origin.blame.culprit)
+        }
+    }
+
+    fn has_several_users(&self, culprit: Culprit) -> bool {
+        let own = self.findings.iter().filter(|finding| finding.blame.culprit == culprit);
+        HashSet::<Name>::from_iter(own.map(|finding| finding.service)).len() > 1
+    }
+
+    /// Whether a service waits for many bad rows of a finding.
+    fn is_called_by(&self, finding: &Finding, caller: Culprit) -> bool {
+        let waits = |point: &&Point| {
+            let request = self.timeline.request(point);
+            let above = request.above(point.visit).skip(usize::from(point.call.is_none()));
+            above
+                .map(|at| request.visits[at as usize].service)
+                .any(|it| Culprit::Service(it) == caller)
+        };
+        let hurt = &finding.rise.hurt;
+        hurt.iter().filter(waits).count() as f64 >= (1.0 - EXPLAINED_SHARE) * hurt.len() as f64
+    }
+
+    /// A service is silent because of a fault of its time, unless the errors of that fault name it.
+    /// It is also silent because its callers are, or together with several others.
+    fn explains_silence(&self, at: usize, other: usize) -> bool {
+        let timeline = self.timeline;
+        let silence = &self.findings[at];
+        let origin = &self.findings[other];
+        match origin.symptom {
+            Symptom::Silent { .. } => {
+                let calls = |caller: &Finding, callee: &Finding| {
+                    let is_called = |point: &&Point| {
+                        let request = timeline.request(point);
+                        let mut above = request.above(point.visit);
+                        above.any(|it| request.visits[it as usize].service == caller.service)
+                    };
+                    let called = callee.spared.iter().filter(is_called).count();
+                    called as f64 >= EXPLAINED_SHARE * callee.spared.len() as f64
+                };
+                let is_silence = |it: &&Finding| matches!(it.symptom, Symptom::Silent { .. });
+                let silences = self.findings.iter().filter(is_silence).count();
+                calls(origin, silence)
+                    || silences >= SILENT_TOGETHER_MIN && other < at && !calls(silence, origin)
+            }
+            Symptom::Errors { statement, .. } => {
+                let name = timeline.names.text(silence.service);
+                let names_it = statement.is_some_and(|it| timeline.names.text(it).contains(name));
+                let is_blamed = |it: &Finding| {
+                    it.blame.culprit == silence.blame.culprit
+                        && !it.rise.hurt.is_empty()
+                        && !matches!(it.symptom, Symptom::MissingStep { .. })
+                };
+                origin.added() >= silence.rise.during.marks / 2.0
+                    && !names_it
+                    && !self.findings.iter().any(is_blamed)
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether two findings with one culprit are due to one fault of it.
+    pub(super) fn is_same_fault(&self, at: usize, other: usize) -> bool {
+        let [one, two] = [at, other].map(|at| &self.findings[at]);
+        if one.blame.culprit != two.blame.culprit {
+            return false;
+        }
+        let is_shared =
+            |point: &&Point| self.by_request[&point.request].iter().any(|it| it.1 == other);
+        let shared = one.rise.hurt.iter().filter(is_shared).count();
+        if shared > 0 && 2 * shared >= one.rise.hurt.len().min(two.rise.hurt.len()) {
+            return true;
+        }
+        let is_of_service = matches!(one.blame.culprit, Culprit::Service(_));
+        let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
+        match (one.symptom, two.symptom) {
+            _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
+            _ if !is_of_service || is_process(one) && is_process(two) => true,
+            _ if self.waits(one) && self.waits(two) => true,
+            (
+                Symptom::Errors { statement: Some(first), .. },
+                Symptom::Errors { statement: Some(second), .. },
+            ) => {
+                let is_of_calls = |it: &Finding| {
+                    it.rise.hurt.iter().any(|point| {
+                        point.call.is_some() || self.timeline.visit(point).is_unanswered
+                    })
+                };
+                is_of_calls(one) && is_of_calls(two)
+                    || self.are_alike(first, second)
+                    || self.share_operation(one, two) && self.begin_together(one, two)
+            }
+            (Symptom::Errors { .. }, Symptom::Slow { .. })
+            | (Symptom::Slow { .. }, Symptom::Errors { .. }) => self.share_operation(one, two),
+            _ => true,
+        }
+    }
+
+    /// Whether two messages have half of their words in common.
+    fn are_alike(&self, one: Name, other: Name) -> bool {
+        let [one, other] = [one, other]
+            .map(|it| HashSet::<&str>::from_iter(self.timeline.names.text(it).split(' ')));
+        2 * one.intersection(&other).count() > one.len().min(other.len())
+    }
+
+    /// Whether the hurt visits of two findings may have an operation in common.
+    fn share_operation(&self, one: &Finding, other: &Finding) -> bool {
+        let [one, other] = [one, other].map(|finding| {
+            let visits = finding.rise.hurt.iter().map(|point| self.timeline.visit(point));
+            HashSet::<Name>::from_iter(visits.map(|visit| visit.operation))
+        });
+        !one.is_disjoint(&other) || one.contains(&Name::NONE) || other.contains(&Name::NONE)
+    }
+}
