@@ -1,7 +1,7 @@
 //! Writes the queries that show the evidence of a cause.
 
 use needle_storage::model::conventions::STATUS;
-use needle_storage::model::{Record, SpanKind, StatusCode};
+use needle_storage::model::{Record, SpanKind, StatusCode, UnixNanos};
 
 use super::causes::{CallKey, Failure, Finding, Measure, Name, Point, Symptom, Timeline};
 use crate::language::{LABEL, Query, TARGET, listed, quoted_text};
@@ -156,7 +156,11 @@ fn apart_from_other_errors(timeline: &Timeline, finding: &Finding) -> Vec<String
         let of_calls = visit.outside_calls.iter().filter_map(|call| call.failure.as_ref());
         visit.failures.iter().chain(of_calls).any(is_other)
     });
-    if has_others && matches!(finding.symptom, Symptom::Errors { statement: Some(_), .. }) {
+    // A sample may lack them.
+    let is_sampled = timeline.counted_from != UnixNanos::MAX;
+    if (has_others || is_sampled)
+        && matches!(finding.symptom, Symptom::Errors { statement: Some(_), .. })
+    {
         let is_word = |word: &&str| word.len() > 2 && word.chars().all(char::is_alphabetic);
         let words = text(own.statement).split([' ', ':', ',']).filter(is_word).take(WORDS_MAX);
         match own.code.filter(|code| text(own.statement) == format!("HTTP {code}")) {

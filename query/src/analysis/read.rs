@@ -21,13 +21,13 @@ use crate::rollups::reader::Reader;
 use crate::services::requests::{of_services, served_by_spans, served_spans};
 
 /// The slices of the range, of the period before it, and of each older one.
-const SLICES: [u64; 3] = [20, 8, 1];
+const SLICES: [u64; 3] = [12, 6, 1];
 /// A period is read whole if it has at most this part of the budget.
 const WHOLE_PARTS: [u64; 3] = [1, 2, 12];
 /// Otherwise its slices have this part.
 const SLICED_PARTS: [u64; 3] = [8, 10, 60];
 /// The times of so many rises get slices of their own, and usual requests of their service.
-const RISES_WITH_SLICES: usize = 4;
+const RISES_WITH_SLICES: usize = 3;
 /// A service or an operation needs so many usual requests in a period.
 const USUAL_REQUESTS: usize = 24;
 /// What is assumed before a slice has shown it.
@@ -86,7 +86,9 @@ pub(super) fn sample(
     let strata = Strata::of(&counts, &periods, |period| {
         slicers.iter().any(|it| it.is_whole() && it.period() == *period)
     });
-    let rises = &counts.risen[..counts.risen.len().min(RISES_WITH_SLICES)];
+    let mut rises = Vec::from_iter(&counts.risen);
+    rises.sort_by(|one, other| other.evidence.total_cmp(&one.evidence));
+    rises.truncate(RISES_WITH_SLICES);
     rises.iter().for_each(|rise| slicers[0].divide_at(&rise.window));
 
     let reader = RequestReader::new(source, &counts.new_errors, coverage);
@@ -136,10 +138,13 @@ impl<R: BulkReader> Collector<'_, R> {
             let members = Self::memberships(self.strata, &read);
             let most =
                 members.into_iter().max_by_key(|member| (member.stands_for.len(), member.time));
-            if let Some(Member { stands_for, .. }) = most.filter(|it| !it.stands_for.is_empty()) {
+            if let Some(Member { stands_for, list, .. }) =
+                most.filter(|it| !it.stands_for.is_empty())
+            {
                 read.request.time = stands_for[0].0;
                 read.request.weight = stands_for.len() as f32;
                 read.request.counted.clone_from(stands_for);
+                read.request.list = Some(*list);
                 self.requests.push(read);
             }
         }
@@ -171,7 +176,10 @@ impl<R: BulkReader> Collector<'_, R> {
             match Self::memberships(self.strata, &read).first() {
                 // A pick stands for it.
                 Some(_) if !is_whole => continue,
-                Some(member) => read.request.counted = vec![(member.time, None)],
+                Some(member) => {
+                    read.request.counted = vec![(member.time, None)];
+                    read.request.list = Some(member.list);
+                }
                 None => {}
             }
             self.requests.push(read);

@@ -43,6 +43,7 @@ fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<Str
     let users = HashSet::<Name>::from_iter(incident.own().map(|finding| finding.service)).len();
     let for_users = if users > 1 { format!(" for {users} services") } else { String::new() };
     let is_of_own_service = culprit == Culprit::Service(first.service);
+    let is_called = first.rise.hurt.last().is_some_and(|point| point.call.is_some());
     let what = match (culprit, first.symptom, first.blame.load) {
         (_, Symptom::Silent { .. }, _) if silent > 1 => {
             return Some(format!("{silent} services have fallen silent at the same time."));
@@ -63,7 +64,9 @@ fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<Str
         (Culprit::Service(_), Symptom::Errors { kind: FailureKind::OfCaller, .. }, _) => {
             "cannot complete its calls".to_owned()
         }
-        (Culprit::Service(_), ..) if is_error => "sends requests that fail".to_owned(),
+        (Culprit::Service(_), ..) if is_error && !is_called => {
+            "sends requests that fail".to_owned()
+        }
         (Culprit::Customer(_), ..) if is_error => format!("has failing requests{for_users}"),
         (Culprit::Customer(_), ..) => format!("has slow requests{for_users}"),
         _ if is_error => format!("fails{for_users}"),

@@ -1,16 +1,20 @@
 //! Completes requests by what other requests show: the message of a consumer, and the service
 //! behind a call that nobody has answered.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 
-use super::names::Name;
+use super::names::{Name, Names};
 use super::request::{Call, Failure, FailureKind, Request, Visit};
+use crate::response::TargetKind;
 
 /// A call has a usual callee if this service has answered so many, and nearly all answered ones.
 const ANSWERS_MIN: u32 = 5;
 /// A proxy says with these that its upstream has not answered (RFC 9110, 15.6.3 to 15.6.5).
 const UPSTREAM_CODES: RangeInclusive<u16> = 502..=504;
+
+/// The endings of private names in Kubernetes, Consul and the clouds.
+const INTERNAL_DOMAINS: [&str; 4] = [".svc", ".local", ".internal", ".consul"];
 
 /// How a service makes a call.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,6 +39,28 @@ pub(super) fn complete(requests: &mut [Request]) {
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
     }
+}
+
+/// The endpoints whose host begins with the name of a service, as `stock.shop.svc:8080` does.
+pub(super) fn services_of_hosts(
+    names: &Names,
+    requests: &[Request],
+) -> HashMap<Name, Name, ahash::RandomState> {
+    let visits = || requests.iter().flat_map(|request| &request.visits);
+    let services: HashSet<Name, ahash::RandomState> = visits().map(|visit| visit.service).collect();
+    let services: HashMap<&str, Name> =
+        services.into_iter().map(|it| (names.text(it), it)).collect();
+    let calls = visits().flat_map(|visit| &visit.outside_calls);
+    let endpoints = calls.filter(|call| call.target_kind == Some(TargetKind::Endpoint));
+    let service_of = |call: &Call| {
+        let host = names.text(call.target).split(':').next()?;
+        // `api.partner.example` is no service called `api`.
+        let is_internal =
+            !host.contains('.') || INTERNAL_DOMAINS.iter().any(|it| host.ends_with(it));
+        let service = services.get(host.split('.').next()?).filter(|_| is_internal)?;
+        Some((call.target, *service))
+    };
+    endpoints.filter_map(service_of).collect()
 }
 
 /// Gives each consumer that only links to its producer the message that it has received.

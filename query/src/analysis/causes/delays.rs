@@ -6,8 +6,9 @@ use indexmap::IndexMap;
 
 use super::finding::{Finding, Level, Symptom, best_of};
 use super::names::Name;
+use super::request::Request;
 use super::rise::{Floor, Marks, Trials, among};
-use super::rows::{Measure, Series, Table, percentile, worst_of_requests};
+use super::rows::{CallKey, Measure, Series, Table, percentile, worst_of_requests};
 use super::timeline::{Comparison, Point, Timeline};
 
 const MILLISECOND_NS: i64 = 1_000_000;
@@ -22,11 +23,16 @@ const SHIFT_NS: i64 = 100 * MILLISECOND_NS;
 const FAR_FACTOR: i64 = 3;
 const FAR_ABOVE_NS: i64 = 250 * MILLISECOND_NS;
 /// The further a value is, the fewer requests need to have it.
-const FLOORS: [(Level, Floor); 3] = [
+const FLOORS: [(Level, Floor); 5] = [
     (Level::Shifted, Floor { must_last: true, ..Floor::of(0.4, 0.02) }),
     (Level::Outlier, Floor { must_last: true, ..Floor::of(0.02, 0.01) }),
-    (Level::Far, Floor { must_last: true, ..Floor::of(0.002, 0.001) }),
+    (Level::Far(1), FAR),
+    (Level::Far(3), FAR),
+    (Level::Far(9), FAR),
 ];
+const FAR: Floor = Floor { must_last: true, ..Floor::of(0.002, 0.001) };
+/// More calls count if they add a quarter to their visit, and this much.
+const LONGER_NS: f64 = 10e6;
 /// Users feel a delay of this share of the usual duration of its request.
 const FELT_SHARE: f64 = 0.05;
 /// The severity of a delay is the root of that share, up to this.
@@ -67,12 +73,13 @@ impl Usual {
     pub(super) fn limit(&self, level: Level) -> i64 {
         let above = |least_ns: i64| self.median.saturating_add(least_ns);
         match level {
-            Level::Shifted if !self.is_count => {
-                above((self.median / 2).max(SHIFT_NS)).min(self.outlier)
-            }
-            Level::Far if !self.is_count => {
-                self.outlier.saturating_mul(FAR_FACTOR).max(above(FAR_ABOVE_NS))
-            }
+            Level::Shifted if self.is_count => self.median,
+            Level::Shifted => above((self.median / 2).max(SHIFT_NS)).min(self.outlier),
+            Level::Far(times) if !self.is_count => self
+                .outlier
+                .saturating_mul(FAR_FACTOR)
+                .max(above(FAR_ABOVE_NS))
+                .saturating_mul(times),
             _ => self.outlier,
         }
     }
@@ -129,9 +136,12 @@ pub(super) fn findings(
     let test = |group: &[&Tested<'_>]| {
         best_of(comparisons, |comparison| {
             let of_level = |floor| test(timeline, comparison, group, floor, all.len());
-            // A nearer level counts if it has clearly more requests.
+            // A nearer level counts if it has clearly more requests, and is about as certain.
+            let is_wider = |near: &Finding, far: &Finding| {
+                near.added() > 1.1 * far.added() && near.rise.evidence > 0.8 * far.rise.evidence
+            };
             let found = FLOORS.into_iter().rev().filter_map(of_level);
-            found.reduce(|far, near| if near.added() > 1.1 * far.added() { near } else { far })
+            found.reduce(|far, near| if is_wider(&near, &far) { near } else { far })
         })
     };
     let mut findings = Vec::new();
@@ -195,7 +205,19 @@ fn test(
     let symptom = Symptom::Slow { measure: series.measure, level, usual: usual.median, now };
     let finding = Finding::of((series.service, series.operation), symptom, &marks, rise, severity);
     let is_planned = matches!(series.measure, Measure::Calls | Measure::Waits);
-    (!is_planned || takes_longer(timeline, &finding)).then_some(finding)
+    let is_new_step =
+        usual.is_count && level == Level::Shifted && !is_known_step(timeline, &finding);
+    (!is_new_step && (!is_planned || takes_longer(timeline, &finding))).then_some(finding)
+}
+
+/// Whether the call that most visits have added is one that few made in the baseline, such as the
+/// query after a miss of a cache. A release may add a new call on purpose.
+fn is_known_step(timeline: &Timeline, finding: &Finding) -> bool {
+    let added = finding.added_call(timeline);
+    let requests = finding.rise.baseline.clone().map(|at| &timeline.requests[at as usize]);
+    let is_known =
+        requests.flat_map(Request::calls).any(|(.., call)| Some(CallKey::of(call)) == added);
+    is_known && finding.rise.usual.marks > 0.0
 }
 
 /// Whether the hurt visits take longer than the earlier ones. Further calls may run in parallel.
@@ -205,5 +227,5 @@ fn takes_longer(timeline: &Timeline, finding: &Finding) -> bool {
         (!values.is_empty()).then(|| percentile(&mut values, 0.5) as f64)
     };
     let both = median(&finding.rise.hurt).zip(median(&finding.earlier));
-    both.is_none_or(|(now, usual)| now > 1.25 * usual)
+    both.is_none_or(|(now, usual)| now > 1.25 * usual && now - usual > LONGER_NS)
 }

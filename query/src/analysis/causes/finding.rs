@@ -55,8 +55,8 @@ pub(crate) enum Level {
     /// Clearly above the median.
     Shifted,
     Outlier,
-    /// Several times an outlier.
-    Far,
+    /// Several times an outlier, and so many times that.
+    Far(i64),
 }
 
 /// What can be at fault.

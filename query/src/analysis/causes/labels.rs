@@ -154,6 +154,9 @@ impl<'a> Labels<'a> {
         self.add_service(point, &own, other);
         if call.target_kind == Some(TargetKind::Queue) {
             self.add_queue(call.target);
+        } else if let Some(service) = self.timeline.service_of(call.target) {
+            let caller = self.timeline.visit(point).service;
+            self.add(Culprit::Service(service), Part::CallsIn, Narrowed::No, caller);
         } else if call.target.is_some() && !waits_for_pool(&self.timeline.names, call) {
             for part in [Part::All, Part::Statement(CallKey::of(call))] {
                 self.add(Culprit::Target(call.target), part, Narrowed::No, Name::NONE);

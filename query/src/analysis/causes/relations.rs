@@ -156,15 +156,26 @@ impl<'a> Relations<'a> {
             let mut values = Vec::from_iter(it.rise.hurt.iter().map(|point| point.value));
             percentile(&mut values, 0.5) as f64
         };
-        if !self.waits(origin) {
-            return false;
-        }
         let is_error = |it: &Finding| matches!(it.symptom, Symptom::Errors { .. });
         let is_queue = matches!(finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. });
-        // The time of a service that only logs includes that of its database.
-        let only_logs = finding.rise.hurt.iter().all(|point| !self.timeline.visit(point).is_span);
-        if only_logs && !is_error(finding) && matches!(origin.blame.culprit, Culprit::Target(_)) {
-            self.has_several_users(origin.blame.culprit)
+        // A consumer also falls behind if it retries.
+        if !(self.waits(origin) || is_queue && is_error(origin)) {
+            return false;
+        }
+        let only_logs =
+            |it: &Finding| it.rise.hurt.iter().all(|it| !self.timeline.visit(it).is_span);
+        let is_place = matches!(origin.blame.culprit, Culprit::Zone(_) | Culprit::Machine(_));
+        if is_place && is_error(finding) {
+            true
+        } else if only_logs(finding)
+            && !only_logs(origin)
+            && !is_error(finding)
+            && !is_error(origin)
+        {
+            // The time of a service that only logs includes that of the calls which no id joins.
+            let is_alike = (lost_ns(finding) / lost_ns(origin)).log2().abs() <= 1.0;
+            let is_target = matches!(origin.blame.culprit, Culprit::Target(_));
+            is_alike || is_target && self.has_several_users(origin.blame.culprit)
         } else if self.is_called_by(origin, finding.blame.culprit) {
             let is_on_the_way =
                 matches!(finding.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
@@ -192,7 +203,9 @@ impl<'a> Relations<'a> {
                 .any(|it| Culprit::Service(it) == caller)
         };
         let hurt = &finding.rise.hurt;
-        hurt.iter().filter(waits).count() as f64 >= (1.0 - EXPLAINED_SHARE) * hurt.len() as f64
+        !hurt.is_empty()
+            && hurt.iter().filter(waits).count() as f64
+                >= (1.0 - EXPLAINED_SHARE) * hurt.len() as f64
     }
 
     /// A service is silent because of a fault of its time, unless the errors of that fault name it.

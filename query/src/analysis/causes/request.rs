@@ -96,6 +96,8 @@ pub(crate) struct Request {
     pub(crate) weight: f32,
     /// If these were counted one by one: the time of each, and the hash of its id.
     pub(crate) counted: Vec<(UnixNanos, Option<u64>)>,
+    /// The number of the list that has counted it.
+    pub(crate) list: Option<usize>,
     pub(crate) customer: Name,
     /// Whether it is a poll or a job, which is judged but counts as no request.
     pub(crate) is_background: bool,

@@ -5,6 +5,7 @@
 //! are by weight, and the evidence is that of the requests that were read.
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::timeline::{Comparison, Point, Timeline};
@@ -25,6 +26,8 @@ const SEVERITY_OF_ALL: [f64; 2] = [0.75, 1.2];
 /// An older baseline differs more by itself, so it needs more evidence and a larger rise.
 const OLDER_EVIDENCE_MIN: f64 = 16.0;
 const OLDER_RISE_FACTOR: f64 = 4.0;
+/// A share that has grown by this factor needs no larger rise.
+const CLEAR_FACTOR: f64 = 5.0;
 /// A part of the range begins and ends at one of this many marks.
 const PART_BORDERS: usize = 32;
 /// A share must grow by this factor, or else by `LARGE_RISE`.
@@ -248,22 +251,35 @@ impl<'a> Marks<'a> {
         Share { marks, trials: trials.max(marks) }
     }
 
-    /// The units of the baseline: for requests that were not counted one by one, and for those
-    /// that were. The first is larger, because the counts find a request wherever it is.
-    fn baseline_units(&self, baseline: &Range<u32>) -> [f64; 2] {
+    /// The units of the baseline: for requests that were not counted one by one, and for those in
+    /// the lists of some marks. The second is smaller, because a count finds each of its requests.
+    fn baseline_units(&self, baseline: &Range<u32>, marks: &[Point]) -> [f64; 2] {
         let timeline = self.timeline;
-        let of = |points, is_counted: bool| {
-            let is_such = |it: &&Point| timeline.request(it).counted.is_empty() != is_counted;
-            unit_of(timeline, among(points, baseline).iter().filter(is_such))
-        };
-        let (usual, counted) = match self.trials {
-            Trials::Of(points) => (of(points, false), of(points, true)),
-            Trials::Time => {
-                (timeline.weight_of(baseline) / baseline.len() as f64, of(self.marks, true))
+        let usual = match self.trials {
+            Trials::Of(points) => {
+                let points = among(points, baseline).iter();
+                unit_of(timeline, points.filter(|it| timeline.request(it).list.is_none()))
             }
+            Trials::Time => timeline.weight_of(baseline) / baseline.len() as f64,
         };
-        let was_counted = timeline.time(baseline.start) >= timeline.counted_from;
-        [usual, if was_counted { counted } else { usual }]
+        let mut weights: BTreeMap<usize, f64> = BTreeMap::new();
+        for request in marks.iter().map(|mark| timeline.request(mark)) {
+            request
+                .list
+                .iter()
+                .for_each(|list| *weights.entry(*list).or_default() += f64::from(request.weight));
+        }
+        if weights.is_empty() || timeline.time(baseline.start) < timeline.counted_from {
+            return [usual; 2];
+        }
+        let all: f64 = weights.values().sum();
+        let of_list = |(list, weight): (usize, f64)| {
+            let requests = baseline.clone().map(|at| &timeline.requests[at as usize]);
+            let own = requests.filter(|request| request.list == Some(list));
+            own.fold(Weights::default(), |sums, it| sums.with(f64::from(it.weight))).unit() * weight
+                / all
+        };
+        [usual, weights.into_iter().map(of_list).sum()]
     }
 
     /// Whether more marks occur per second, and not only fewer requests without one.
@@ -296,8 +312,8 @@ impl<'a> Marks<'a> {
         let Comparison { baseline, judged, is_older, .. } = comparison;
         let marks = Some(among(self.marks, judged)).filter(|marks| marks.len() >= MARKS_MIN)?;
         let usual = self.share(baseline);
-        let units = self.baseline_units(baseline);
-        let is_sampled = |it: &&Point| self.timeline.request(it).counted.is_empty();
+        let units = self.baseline_units(baseline, marks);
+        let is_sampled = |it: &&Point| self.timeline.request(it).list.is_none();
         let sampled = Vec::from_iter(marks.iter().filter(is_sampled).copied());
         let sampled = Weighted::of(self.timeline, &sampled);
         let (least, rise_min, severity) = match is_older {
@@ -315,7 +331,9 @@ impl<'a> Marks<'a> {
             let (rise, of_all) = (during.value() - usual.value(), during.trials / all);
             let is_large = during.value() >= FACTOR_MIN * usual.value() || rise >= LARGE_RISE;
             let is_many = rise * during.trials >= MANY_REQUESTS;
-            let is_felt = rise >= rise_min && (is_many || rise * of_all >= floor.rise_in_range);
+            let is_clear = rise >= floor.rise && during.value() >= CLEAR_FACTOR * usual.value();
+            let is_felt =
+                (rise >= rise_min || is_clear) && (is_many || rise * of_all >= floor.rise_in_range);
             let choice = if part == *judged { 0.0 } else { EVIDENCE_OF_PART - of_all.ln() };
             let are_counted = sampled.among(&part).sum < during.marks / 2.0;
             let usual_read = usual.sampled(units[usize::from(are_counted)]);

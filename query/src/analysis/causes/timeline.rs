@@ -1,11 +1,12 @@
 //! Holds the requests that were read, in the order of time, and chooses baselines among them.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 use needle_storage::model::UnixNanos;
 
 use super::callees;
-use super::names::Names;
+use super::names::{Name, Names};
 use super::request::{Call, Failure, Request, Visit};
 
 /// With fewer requests, a period is neither a baseline nor judged.
@@ -31,6 +32,8 @@ pub(crate) struct Timeline {
     pub(crate) counted_from: UnixNanos,
     /// The groups of errors that the times before the range have only once.
     pub(crate) single_errors: usize,
+    /// The services that the hosts of some targets name.
+    hosts: HashMap<Name, Name, ahash::RandomState>,
     /// For each request and for the end, the sum of the weights before it.
     weights: Vec<f64>,
     /// The numbers of those that are no background journeys.
@@ -78,7 +81,17 @@ impl Timeline {
         let served = (0..).zip(&requests).filter(|(_, request)| !request.is_background);
         let served = served.map(|(number, _)| number).collect();
         let counted_from = UnixNanos::MAX;
-        Timeline { names, requests, periods, counted_from, single_errors: 0, weights, served }
+        let hosts = callees::services_of_hosts(&names, &requests);
+        Timeline {
+            names,
+            requests,
+            periods,
+            counted_from,
+            single_errors: 0,
+            hosts,
+            weights,
+            served,
+        }
     }
 
     pub(crate) fn request(&self, point: &Point) -> &Request {
@@ -98,6 +111,11 @@ impl Timeline {
     pub(crate) fn served(&self, requests: &Range<u32>) -> &[u32] {
         let first = |number| self.served.partition_point(|own| *own < number);
         &self.served[first(requests.start)..first(requests.end.max(requests.start))]
+    }
+
+    /// The service behind a target whose records join no call to it.
+    pub(crate) fn service_of(&self, target: Name) -> Option<Name> {
+        self.hosts.get(&target).copied()
     }
 
     /// The outside call of a point.

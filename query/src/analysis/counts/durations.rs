@@ -237,7 +237,7 @@ impl Histograms<'_> {
             let tested =
                 Vec::from_iter(classes.map(|class| (class, evidence(&range, &usual, class))));
             let best = tested.iter().map(|(_, evidence)| *evidence).fold(0.0, f64::max);
-            let (class, _) = tested.into_iter().find(|(_, evidence)| *evidence >= 0.7 * best)?;
+            let (class, _) = tested.into_iter().find(|(_, evidence)| *evidence >= 0.8 * best)?;
             let slow: f64 = range.iter().map(|tails| tails[class]).sum();
             (best >= EVIDENCE_MIN && slow <= LISTED_MAX as f64)
                 .then_some((start_of(class), baseline.start))

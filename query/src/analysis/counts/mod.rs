@@ -24,6 +24,8 @@ pub(super) use strata::{Member, Strata};
 
 /// The records of all lists. Above that the longest is dropped: any sample has its records.
 const LISTED_MAX: usize = 2_000_000;
+/// So many lists that have risen are used. A sample of slices stands for the others.
+const LISTS_MAX: usize = 40;
 /// Further groups of errors count together for each service.
 const GROUPS_MAX: usize = 50_000;
 /// A list has risen with this evidence, and by this factor. Against an older period, whose traffic
@@ -38,7 +40,7 @@ pub(super) struct Counts {
     pub(super) new_errors: HashSet<RecordId, ahash::RandomState>,
     /// The number of groups that the other periods have only once.
     pub(super) single_errors: usize,
-    /// The strongest first.
+    /// No request is in two of them.
     pub(super) risen: Vec<Risen>,
     /// From this time on, the lists have all their records.
     pub(super) from: UnixNanos,
@@ -53,9 +55,11 @@ pub(super) struct Risen {
     records: Vec<Occurrence>,
     /// When they were most frequent.
     pub(super) window: Range<UnixNanos>,
-    evidence: f64,
+    pub(super) evidence: f64,
     /// The start of the period that they are compared with.
     baseline_start: UnixNanos,
+    /// How many of them that period has per nanosecond.
+    usual_rate: f64,
 }
 
 /// Records by their service and their group.
@@ -166,6 +170,8 @@ impl<R: BulkReader> Counter<'_, R> {
         counts.risen.extend(self.failed_responses(counts.from)?);
         counts.risen.extend(durations::list(self, &slow, counts.from)?);
         counts.risen.sort_by(|one, other| other.evidence.total_cmp(&one.evidence));
+        counts.risen.truncate(LISTS_MAX);
+        counts.risen = apart(std::mem::take(&mut counts.risen), counts.from);
         Ok(counts)
     }
 
@@ -211,6 +217,33 @@ impl<R: BulkReader> Counter<'_, R> {
     }
 }
 
+/// Gives each request to one list, and drops the lists that have not risen without it. The list with
+/// the fewest usual records comes first, so that a rare fault keeps its own requests.
+fn apart(mut lists: Vec<Risen>, from: UnixNanos) -> Vec<Risen> {
+    lists.sort_by(|one, other| {
+        one.usual_rate
+            .total_cmp(&other.usual_rate)
+            .then(one.records.len().cmp(&other.records.len()))
+    });
+    let mut taken: HashSet<u64, ahash::RandomState> = HashSet::default();
+    let mut kept = Vec::new();
+    for mut list in lists {
+        let before = within(&list.records, &list.window).len();
+        let mut own = HashSet::<u64, ahash::RandomState>::default();
+        list.records.retain(|record| {
+            record.time >= from
+                && record.request.is_none_or(|it| !taken.contains(&it) && own.insert(it))
+        });
+        let left = within(&list.records, &list.window).len() as f64;
+        let expected = list.usual_rate * list.window.end.since(list.window.start) as f64;
+        if left == before as f64 || left > expected + 3.0 * expected.sqrt() {
+            taken.extend(own);
+            kept.push(list);
+        }
+    }
+    kept
+}
+
 /// Reads the records that match a predicate.
 type Read<'r> = dyn FnMut(&Reader<'_>, &Predicate) -> Result<(), ReadError> + 'r;
 
@@ -244,14 +277,16 @@ impl Risen {
             let usual = within(&records, &baseline).len() as f64 + 0.5;
             let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
             let (window, evidence) = busiest(judged, rate, FACTORS_MIN[at.min(1)])?;
-            (evidence >= EVIDENCE_MIN).then_some((window, evidence, baseline.start))
+            (evidence >= EVIDENCE_MIN).then_some((window, evidence, baseline.start, rate))
         };
         let all = baselines(periods).into_iter().enumerate().filter(|(_, it)| it.start >= from);
         // A baseline that has the trouble too shows only a part of it.
         let best = all
             .filter_map(test)
             .reduce(|newer, older| if older.1 > 2.0 * newer.1 { older } else { newer });
-        let Some((window, evidence, baseline_start)) = best else { return Err(records) };
+        let Some((window, evidence, baseline_start, usual_rate)) = best else {
+            return Err(records);
+        };
         Ok(Risen {
             service: service.to_owned(),
             name: None,
@@ -259,6 +294,7 @@ impl Risen {
             window,
             evidence,
             baseline_start,
+            usual_rate,
         })
     }
 
@@ -272,6 +308,7 @@ impl Risen {
             records,
             window,
             baseline_start,
+            usual_rate: 0.0,
         }
     }
 }

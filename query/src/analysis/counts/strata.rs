@@ -4,7 +4,7 @@
 //! A few of them are read, and each of these stands for its neighbors. So the weights of a stratum
 //! add up to its exact size.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::ops::Range;
 
 use needle_storage::model::{RecordId, UnixNanos};
@@ -13,14 +13,13 @@ use super::{Counts, Risen, within};
 use crate::analysis::causes::Periods;
 use crate::search::error_records::Occurrence;
 
-/// So many lists get strata. A sample of slices stands for the others.
-const LISTS_MAX: usize = 40;
 /// The requests that are read of the busiest times of all lists, and the bounds for one list.
-const PICKS: usize = 160;
-const PICKS_OF_LIST: Range<usize> = 12..48;
-/// The rest of the range and the newest baseline get this part of that, and an older one this.
+const PICKS: usize = 96;
+const PICKS_OF_LIST: Range<usize> = 12..36;
+/// The rest of the range gets this part of that. An earlier period gets as many as give it the same
+/// weights, and at least this part.
 const NEAR_PART: usize = 4;
-const OLDER_PART: usize = 12;
+const EARLIER_PART: usize = 12;
 /// So many requests are read that follow each other, because they share pages.
 const RUN: usize = 3;
 
@@ -48,23 +47,12 @@ impl Strata {
         periods: &Periods,
         is_whole: impl Fn(&Range<UnixNanos>) -> bool,
     ) -> Strata {
-        let mut lists = Vec::from_iter(counts.risen.iter().take(LISTS_MAX));
-        // A small fault keeps its own requests, although a larger list has them too.
-        lists.sort_by_key(|list| within(&list.records, &list.window).len());
-        let mut claimed: HashSet<u64, ahash::RandomState> = HashSet::default();
-        let own = Vec::from_iter(lists.iter().map(|list| {
-            let is_own = |it: &&Occurrence| {
-                it.time >= counts.from && it.request.is_none_or(|it| claimed.insert(it))
-            };
-            Vec::from_iter(list.records.iter().filter(is_own).copied())
-        }));
-        let is_large = |(list, own): &(&&Risen, &Vec<Occurrence>)| {
-            within(own, &list.window).len() > PICKS_OF_LIST.start
-        };
-        let large = lists.iter().zip(&own).filter(is_large).count();
+        let size = |list: &Risen| within(&list.records, &list.window).len();
+        let large = counts.risen.iter().filter(|list| size(list) > PICKS_OF_LIST.start).count();
         let most = (PICKS / large.max(1)).clamp(PICKS_OF_LIST.start, PICKS_OF_LIST.end);
         let mut strata = Strata::default();
-        for (number, (Risen { window, .. }, records)) in lists.into_iter().zip(&own).enumerate() {
+        for (number, list) in counts.risen.iter().enumerate() {
+            let Risen { window, records, baseline_start, .. } = list;
             let range = &periods.range;
             let near = most / NEAR_PART;
             for (stretch, picks) in [
@@ -79,12 +67,15 @@ impl Strata {
                 );
             }
             for (at, period) in periods.others.iter().enumerate() {
-                let picks = if at == 0 { near } else { most / OLDER_PART };
-                strata.add(
-                    number,
-                    within(records, period),
-                    if is_whole(period) { 0 } else { picks },
-                );
+                let records = within(records, period);
+                let is_compared = at == 0 || period.start == *baseline_start;
+                let alike = if is_compared {
+                    (records.len() * most).div_ceil(size(list).max(1))
+                } else {
+                    0
+                };
+                let picks = alike.clamp(most / EARLIER_PART, most / 2);
+                strata.add(number, records, if is_whole(period) { 0 } else { picks });
             }
         }
         strata
