@@ -154,11 +154,7 @@ fn kind(timeline: &Timeline, incident: &Incident) -> CauseKind {
         Symptom::Slow { .. } => false,
         _ => true,
     };
-    let has = |wanted: fn(Measure) -> bool| {
-        incident
-            .own()
-            .any(|it| matches!(it.symptom, Symptom::Slow { measure, .. } if wanted(measure)))
-    };
+    let has = |wanted: fn(Measure) -> bool| incident.own().filter_map(Finding::measure).any(wanted);
     let has_gap = has(|measure| matches!(measure, Measure::Gap(_)));
     let first = &incident.findings[0];
     match first.symptom {

@@ -26,6 +26,9 @@ pub(super) fn cause(
     let sentences = [
         lead(timeline, incident, kind),
         Some(first.to_owned()),
+        others_of(finding.blame.culprit)
+            .filter(|_| finding.blame.load.is_none())
+            .map(|others| format!("That share is of all {others}.")),
         finding.rise.recurs.then(|| "It comes in bursts.".to_owned()),
     ];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
@@ -41,7 +44,8 @@ fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<Str
     let silent = incident.findings.iter().filter(is_silent).count();
     let is_error = kind == CauseKind::Errors;
     let users = HashSet::<Name>::from_iter(incident.own().map(|finding| finding.service)).len();
-    let for_users = if users > 1 { format!(" for {users} services") } else { String::new() };
+    let word = if others_of(culprit).is_some() { "in" } else { "for" };
+    let for_users = if users > 1 { format!(" {word} {users} services") } else { String::new() };
     let is_of_own_service = culprit == Culprit::Service(first.service);
     let is_called = first.rise.hurt.last().is_some_and(|point| point.call.is_some());
     let what = match (culprit, first.symptom, first.blame.load) {
@@ -67,13 +71,26 @@ fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<Str
         (Culprit::Service(_), ..) if is_error && !is_called => {
             "sends requests that fail".to_owned()
         }
-        (Culprit::Customer(_), ..) if is_error => format!("has failing requests{for_users}"),
+        (Culprit::Target(_), Symptom::Errors { kind: FailureKind::Rejected, .. }, _) => {
+            "refuses requests".to_owned()
+        }
+        _ if is_error && others_of(culprit).is_some() => format!("has failing requests{for_users}"),
         (Culprit::Customer(_), ..) => format!("has slow requests{for_users}"),
         _ if is_error => format!("fails{for_users}"),
         _ if kind == CauseKind::Network => "has slow connections".to_owned(),
         _ => format!("is slow{for_users}"),
     };
     Some(format!("{name} {what}."))
+}
+
+/// What a culprit is one of, if a service has several of them.
+fn others_of(culprit: Culprit) -> Option<&'static str> {
+    match culprit {
+        Culprit::Zone(_) => Some("zones"),
+        Culprit::Machine(_) => Some("machines"),
+        Culprit::Customer(_) => Some("customers"),
+        _ => None,
+    }
 }
 
 /// The name of a culprit at the start of a sentence.
@@ -126,9 +143,7 @@ pub(super) fn alternative(timeline: &Timeline, finding: &Finding, rival: Culprit
             format!("If only the requests of {other} have it, the cause is {other}.")
         }
         _ if matches!(finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. }) => {
-            format!(
-                "Another consumer of the same queue tells {own} from {other}: it waits too if the queue is slow."
-            )
+            format!("Another consumer tells {own} from {other}: it waits too if the queue is slow.")
         }
         _ if Some(culprit) == caller => {
             format!(

@@ -90,8 +90,8 @@ fn note_on_sample(answer: &WhyAnswer, is_filtered: bool) -> Option<String> {
         if is_filtered { "of the records that match the query" } else { "of all records" };
     (requests_total > requests).then(|| {
         format!(
-            "the errors and the slow requests {counted} were counted, and a sample of {requests} of \
-             about {requests_total} requests was read: shares and durations are estimates"
+            "the errors and the slow requests {counted} were counted, and a sample of {requests} \
+             of about {requests_total} requests was read: shares and durations are estimates"
         )
     })
 }

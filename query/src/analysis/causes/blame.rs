@@ -83,10 +83,7 @@ fn side_of_failure(point: &Point, failure: &Failure) -> Side {
 
 /// The labels that most bad rows of a finding have.
 fn candidates(timeline: &Timeline, finding: &Finding, side: Side) -> Vec<Label> {
-    let measure = match finding.symptom {
-        Symptom::Slow { measure, .. } => measure,
-        _ => Measure::Outcome,
-    };
+    let measure = finding.measure().unwrap_or(Measure::Outcome);
     let mut counts: ByKey<Label, usize> = ByKey::default();
     let mut labels = Labels::new(timeline);
     for point in &finding.rise.hurt {

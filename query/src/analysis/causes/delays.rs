@@ -138,7 +138,12 @@ pub(super) fn findings(
             let of_level = |floor| test(timeline, comparison, group, floor, all.len());
             // A nearer level counts if it has clearly more requests, and is about as certain.
             let is_wider = |near: &Finding, far: &Finding| {
-                near.added() > 1.1 * far.added() && near.rise.evidence > 0.8 * far.rise.evidence
+                let squares = |it: &Finding| {
+                    it.rise.hurt.iter().map(|it| timeline.weight(it).powi(2)).sum::<f64>()
+                };
+                let by_chance = 2.0 * (squares(near) - squares(far)).max(0.0).sqrt();
+                near.added() > (1.1 * far.added()).max(far.added() + by_chance)
+                    && near.rise.evidence > 0.8 * far.rise.evidence
             };
             let found = FLOORS.into_iter().rev().filter_map(of_level);
             found.reduce(|far, near| if is_wider(&near, &far) { near } else { far })

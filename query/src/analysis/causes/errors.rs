@@ -206,7 +206,8 @@ impl Tester<'_> {
     }
 }
 
-/// Whether clients ask for what does not exist, beside as many good requests as before. Scanners do.
+/// Whether clients ask for what does not exist, beside as many good requests as before, as a
+/// scanner does.
 fn is_stray_traffic(timeline: &Timeline, rise: &Rise) -> bool {
     let is_stray = |point: &Point| {
         point.visit == 0

@@ -154,6 +154,11 @@ impl Finding {
         Finding { operation, spared, earlier, ..Finding::new(service, symptom, rise, score) }
     }
 
+    /// What it has measured, if it is a delay.
+    pub(crate) fn measure(&self) -> Option<Measure> {
+        if let Symptom::Slow { measure, .. } = self.symptom { Some(measure) } else { None }
+    }
+
     /// Its error in the last hurt request that has it.
     pub(crate) fn failure<'t>(&self, timeline: &'t Timeline) -> Option<&'t Failure> {
         let Symptom::Errors { kind, statement } = self.symptom else { return None };

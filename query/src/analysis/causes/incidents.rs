@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::finding::{Finding, Symptom};
 use super::harm::{self, Hurt};
 use super::relations::Relations;
+use super::rows::Measure;
 use super::timeline::Timeline;
 
 /// The highest confidence of an incident, of one with only rare errors, and of one with less harm
@@ -15,6 +16,8 @@ const LESSER_CONFIDENCE_MAX: f64 = 0.85;
 /// Delays are an incident with this much harm, or if they hit this share of a series.
 const DELAYS_HARM_MIN: f64 = 0.5;
 const DELAYS_SHARE_MIN: f64 = 0.4;
+/// With this evidence, a lesser delay is as certain as a lesser error.
+const CLEAR_EVIDENCE: f64 = 150.0;
 /// With this evidence, two of three findings are no chance.
 const EVIDENCE_SCALE: f64 = 10.0;
 
@@ -78,7 +81,16 @@ impl Origins {
     }
 }
 
-fn incident(timeline: &Timeline, findings: Vec<Finding>) -> Incident {
+fn incident(timeline: &Timeline, mut findings: Vec<Finding>) -> Incident {
+    // The number of calls says more than the time that they take.
+    let culprit = findings[0].blame.culprit;
+    let is_count =
+        |it: &Finding| it.measure() == Some(Measure::Calls) && it.blame.culprit == culprit;
+    if findings[0].measure() == Some(Measure::Waits)
+        && let Some(count) = findings.iter().position(is_count)
+    {
+        findings.swap(0, count);
+    }
     let (hurt, score) = harm::of(timeline, &findings);
     let mut incident = Incident { findings, hurt, score, confidence: 0.0 };
     let first = &incident.findings[0];
@@ -101,14 +113,28 @@ fn ranked(mut incidents: Vec<Incident>) -> Vec<Incident> {
     let rank = |incident: &Incident| if is_rare(incident) { -1.0 } else { incident.score };
     incidents.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
     let mut score_max = f64::INFINITY;
-    let first_score = incidents.first().map_or(0.0, |first| first.score);
+    let Some((first_score, first_window)) =
+        incidents.first().map(|it| (it.score, it.findings[0].window()))
+    else {
+        return incidents;
+    };
     for incident in &mut incidents {
         incident.score = incident.score.min(score_max);
         score_max = incident.score;
-        // A lesser one may follow from the first in a way that no request shows.
-        let share = (incident.score / first_score).sqrt();
-        if share < 1.0 {
-            incident.confidence = incident.confidence.min(LESSER_CONFIDENCE_MAX * share.max(0.5));
+        // A lesser one of the same time may follow from the first in a way that no request shows.
+        let Finding { symptom, rise, .. } = &incident.findings[0];
+        let window = incident.findings[0].window();
+        let is_apart = !first_window.is_empty()
+            && !window.is_empty()
+            && (window.start >= first_window.end || window.end <= first_window.start);
+        if incident.score < first_score && !is_apart {
+            let is_own = matches!(
+                symptom,
+                Symptom::Errors { .. } | Symptom::Slow { measure: Measure::Calls, .. }
+            );
+            let of_evidence = if is_own { 1.0 } else { rise.evidence / CLEAR_EVIDENCE };
+            let share = (incident.score / first_score).sqrt().max(of_evidence).clamp(0.5, 1.0);
+            incident.confidence = incident.confidence.min(LESSER_CONFIDENCE_MAX * share);
         }
     }
     incidents

@@ -21,7 +21,7 @@ const MARKS_MIN: usize = 2;
 /// A symptom is frequent if its share rises by this much, in so large a part of the range.
 const FREQUENT_RISE: f64 = 0.03;
 const FREQUENT_PART: f64 = 0.25;
-/// The least severity of a symptom that all requests have: in a part of the range, and in all of it.
+/// The least severity of a symptom that all requests have: in a part of the range, and in all.
 const SEVERITY_OF_ALL: [f64; 2] = [0.75, 1.2];
 /// An older baseline differs more by itself, so it needs more evidence and a larger rise.
 const OLDER_EVIDENCE_MIN: f64 = 16.0;
@@ -359,6 +359,13 @@ impl<'a> Marks<'a> {
         })?;
         let stretches = Stretches::new(self, self.unit(&part), [usual, self.share(&part)]);
         let Extent { began, ended, hurt, during, recurs } = stretches.extent(comparison, &part);
+        // What the baseline has of the same incident is not usual.
+        let before = self.share(&(baseline.start..baseline.end.min(began)));
+        let usual = if before.trials >= usual.trials / 2.0 && before.value() < usual.value() {
+            before
+        } else {
+            usual
+        };
         let baseline = baseline.clone();
         let is_by_time = matches!(self.trials, Trials::Time);
         Some(Rise { evidence, usual, during, hurt, began, ended, baseline, is_by_time, recurs })

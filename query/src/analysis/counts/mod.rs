@@ -10,15 +10,15 @@ mod strata;
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 
-use needle_storage::model::{RecordId, Signal, UnixNanos};
-use needle_storage::predicate::Predicate;
+use needle_storage::model::{RecordId, RecordsView, Signal, UnixNanos, column};
+use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{Coverage, ReadError};
 
 use super::causes::Periods;
 use crate::journey::bulk::BulkReader;
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, COLUMNS, Occurrence};
-use crate::services::requests::served_spans;
+use crate::services::requests::{of_services, served_spans};
 use crate::stitch::access_lines;
 pub(super) use strata::{Member, Strata};
 
@@ -175,26 +175,53 @@ impl<R: BulkReader> Counter<'_, R> {
         Ok(counts)
     }
 
-    /// The responses with a status of 4xx or 5xx that have risen. Most are no errors.
+    /// The responses with a status of 4xx or 5xx that are no errors, and have risen. Their ids are
+    /// costly to read, so the first scan has only their times.
     fn failed_responses(&mut self, from: UnixNanos) -> Result<Vec<Risen>, ReadError> {
-        let mut lists = Lists::default();
+        let without_id = |view: &RecordsView<'_>, row| Occurrence {
+            time: view.time(row),
+            id: RecordId(0),
+            request: None,
+        };
+        let columns = [column::TIMESTAMP, column::SERVICE_NAME];
+        let risen = self.responses_of(&Predicate::All, from, &columns, without_id)?;
+        if risen.is_empty() {
+            return Ok(risen);
+        }
+        let services = of_services(&risen.into_iter().map(|risen| risen.service).collect());
+        self.responses_of(&services, from, &COLUMNS, Occurrence::of)
+    }
+
+    fn responses_of(
+        &mut self,
+        services: &Predicate,
+        from: UnixNanos,
+        columns: &[&'static str],
+        occurrence: fn(&RecordsView<'_>, usize) -> Occurrence,
+    ) -> Result<Vec<Risen>, ReadError> {
+        let is_error = Predicate::compare(Field::Status, Comparison::Equal, "error");
+        let is_served =
+            Predicate::And(vec![served_spans(false), Predicate::Not(Box::new(is_error))]);
+        let is_response = Predicate::Or(vec![Predicate::Signal(Signal::Logs), is_served]);
+        let tests =
+            [self.predicate.clone(), services.clone(), access_lines::refused(), is_response];
+        let all = Predicate::And(tests.into());
         let failed = access_lines::failed();
-        self.read_from(from, &mut |reader, predicate| {
-            let is_response =
-                Predicate::Or(vec![Predicate::Signal(Signal::Logs), served_spans(false)]);
-            let all = Predicate::And(vec![predicate.clone(), access_lines::refused(), is_response]);
-            reader.scan(&all, &COLUMNS, Some(&failed), &mut |view, rows| {
+        let mut lists = Lists::default();
+        self.read_from(from, &mut |reader, _| {
+            reader.scan(&all, columns, Some(&failed), &mut |view, rows| {
                 let failed = failed.select(view, rows);
                 for row in rows {
                     let group = if failed.binary_search(row).is_ok() { "5xx" } else { "4xx" };
                     let row = *row as usize;
-                    lists.add(view.service(row), group, [Occurrence::of(view, row)].into_iter());
+                    lists.add(view.service(row), group, [occurrence(view, row)].into_iter());
                 }
             })
         })?;
-        let tested =
-            lists.into_sorted().map(|(service, _, it)| Risen::of(self.periods, &service, it, from));
-        Ok(tested.flatten().collect())
+        let test = |(service, _, records): (String, _, _)| {
+            Risen::of(self.periods, &service, records, from).ok()
+        };
+        Ok(lists.into_sorted().filter_map(test).collect())
     }
 
     /// Reads all periods from a time on, in as few stretches as possible.
@@ -217,7 +244,7 @@ impl<R: BulkReader> Counter<'_, R> {
     }
 }
 
-/// Gives each request to one list, and drops the lists that have not risen without it. The list with
+/// Gives each request to one list, and drops the lists that have not risen without it. That with
 /// the fewest usual records comes first, so that a rare fault keeps its own requests.
 fn apart(mut lists: Vec<Risen>, from: UnixNanos) -> Vec<Risen> {
     lists.sort_by(|one, other| {

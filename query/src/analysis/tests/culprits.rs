@@ -1,5 +1,5 @@
-//! Tests who is blamed. `web` calls `cart` and `stock`, and `cart` calls `stock` and a partner. Both
-//! use one database. Each service runs in three zones.
+//! Tests who is blamed. `web` calls `cart` and `stock`, and `cart` calls `stock` and a partner.
+//! Both use one database. Each service runs in three zones.
 
 use needle_storage::model::{SpanId, SpanKind, StatusCode};
 use needle_test_support::random::Random;

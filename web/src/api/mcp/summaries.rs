@@ -44,7 +44,7 @@ fn write_cause(text: &mut Text, cause: &Cause) {
         }
     };
     text.line(&format!(
-        "root cause: {} ({}), began {}, {ended}{hurt}, confidence {}",
+        "root cause: {}, {}, began {}, {ended}{hurt}, confidence {}",
         cause.title(),
         needle_api::name_of(cause.kind),
         time_text(cause.began),
@@ -92,7 +92,7 @@ pub(super) async fn alerts(call: Call) -> Result<String, ApiError> {
         let labels = alert.labels.iter().map(|(name, value)| format!("{name}={value}"));
         text.line(&format!("  labels: {}", Vec::from_iter(labels).join(", ")));
         if let Some(cause) = &alert.cause {
-            text.line(&format!("  root cause: {}: {}", cause.service, cause.summary));
+            text.line(&format!("  root cause: {}", cause.summary));
         }
         alert.journey.iter().for_each(|id| text.line(&format!("  journey: {id}")));
         alert.samples.iter().for_each(|line| text.line(&format!("  sample: {line}")));

@@ -158,11 +158,14 @@ function Details({ cause, range }: DetailsProps) {
       )}
       <div>
         <dt>Confidence</dt>
-        <dd>
-          {percent(confidence)}
-          {first && <> · {records(first)}</>}
-        </dd>
+        <dd>{percent(confidence)}</dd>
       </div>
+      {first && (
+        <div>
+          <dt>Evidence</dt>
+          <dd>{records(first)}</dd>
+        </div>
+      )}
       {alternative && (
         <div>
           <dt>Or</dt>

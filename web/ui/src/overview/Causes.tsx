@@ -55,7 +55,7 @@ function titleOf(answer: WhyAnswer | undefined, when: string): string {
   if (answer.verdict === "too_little_data") return `Too little data to judge ${when}`;
   const count = answer.causes.length;
   if (count === 0) return `No significant change in ${when}`;
-  return `${count} ${count === 1 ? "incident" : "incidents"} in ${when}`;
+  return `${count} ${count === 1 ? "incident" : "incidents"} in ${when}, by root cause`;
 }
 
 /** Without a cause, the notes are all that the server has found. */
