@@ -304,6 +304,24 @@ fn errors_in_logs_without_ids_are_a_cause() {
 }
 
 #[test]
+fn a_task_that_logs_all_its_runs_with_one_id_is_no_slow_request() {
+    let log = |minute: f64, id: u32| {
+        let common = CommonFields {
+            time: at_minute(minute),
+            service: "agent".to_owned(),
+            request_ids: vec![format!("req-7f3a9c1e-{id}")],
+            ..CommonFields::default()
+        };
+        Record::Log(Log { common, ..Log::default() })
+    };
+    let logs = (0..110).flat_map(|id| {
+        let minutes = if id < 80 { 0.001 } else { 9.0 };
+        [log(id.into(), id), log(f64::from(id) + minutes, id)]
+    });
+    assert_eq!(Case::with(&Vec::from_iter(logs)).why().verdict, Verdict::Quiet);
+}
+
+#[test]
 fn a_sample_gives_the_same_cause_in_every_state_of_the_store() {
     let case = Case::at_rate(20.0, failing("pay", 500, |it| it.minute > 90.0 && it.lot < 0.5));
     let (all, sampled) = (case.why(), case.ask(second_hour(), 5_000));

@@ -13,6 +13,9 @@ use super::timeline::{Comparison, Point, Timeline};
 /// The operations with new names replace the old ones if they are this share of what the
 /// instances that have them do.
 const REPLACING_SHARE: f64 = 0.8;
+/// Logs with one id that are further apart are no slow request. A periodic task may keep its id for
+/// all its runs, as those of OpenStack do.
+const LOGGED_REQUEST_NS_MAX: i64 = 120_000_000_000;
 
 /// What equal calls have in common.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -107,7 +110,8 @@ impl Table {
             if visit.is_unanswered {
                 continue;
             }
-            if visit.operation.is_some() || visit.duration_ns > 0 {
+            let is_job = request.has_id() && visit.duration_ns > LOGGED_REQUEST_NS_MAX;
+            if visit.operation.is_some() || visit.duration_ns > 0 && !is_job {
                 let measure = if request.has_id() { Measure::OwnTime } else { Measure::Stated };
                 add(visit.operation, measure, None, visit.own_ns);
             }
