@@ -31,6 +31,7 @@ mod scope;
 mod sentences;
 mod silence;
 mod slices;
+mod source;
 #[cfg(test)]
 mod tests;
 mod verdict;
@@ -43,8 +44,8 @@ use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, WhyAnswer};
 pub(crate) use causes::Periods;
 pub(crate) use periods::periods;
-pub(crate) use read::{Budget, Source};
 pub(crate) use scope::{scope_of, without_outcomes};
+pub(crate) use source::{Budget, Source};
 
 /// The fields are compared for so many causes.
 const CAUSES_WITH_FIELDS: usize = 10;

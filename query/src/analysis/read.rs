@@ -16,6 +16,7 @@ use super::causes::{Periods, Request, Timeline};
 use super::counts::{Counter, Counts, Member, Risen, Strata};
 use super::requests::{Read, RequestReader};
 use super::slices::{RecordCounter, Slice, Slicer};
+use super::source::Source;
 use crate::journey::bulk::BulkReader;
 use crate::rollups::reader::Reader;
 use crate::services::requests::{of_services, served_by_spans, served_spans};
@@ -32,20 +33,6 @@ const RISES_WITH_SLICES: usize = 3;
 const USUAL_REQUESTS: usize = 24;
 /// What is assumed before a slice has shown it.
 const RECORDS_PER_MATCH: u64 = 16;
-
-/// The largest number of records of a time range that is read whole.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Budget(pub(crate) u64);
-
-/// Where the requests come from.
-pub(crate) struct Source<'a, R> {
-    pub(crate) reader: &'a R,
-    /// The requests have a record that matches it.
-    pub(crate) predicate: Predicate,
-    pub(crate) budget: Budget,
-    pub(crate) now: UnixNanos,
-    pub(crate) is_late: &'a dyn Fn() -> bool,
-}
 
 pub(super) struct Sample {
     pub(super) timeline: Timeline,

@@ -10,8 +10,8 @@ use needle_storage::{ColumnScan, Coverage, ReadError};
 
 use super::causes::{Name, Names, RecordKey, Request, RequestNode, Visit, visits};
 use super::details::{ATTRIBUTES, COLUMNS, DetailReader, Details};
-use super::read::Source;
 use super::slices::RecordCounter;
+use super::source::Source;
 use crate::journey::bulk::{self, BulkJourney, BulkReader, Detail, Unserved};
 use crate::response::Node;
 use crate::rollups::totals::HAS_DURATION;

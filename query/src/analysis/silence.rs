@@ -5,8 +5,8 @@ use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate
 use needle_storage::{Coverage, ReadError};
 
 use super::causes::{Finding, Symptom, Timeline};
-use super::read::Source;
 use super::slices::RecordCounter;
+use super::source::Source;
 use crate::journey::bulk::BulkReader;
 
 /// The finding, unless it is a silence that the store refutes.
