@@ -115,7 +115,7 @@ pub struct Cause {
     pub affected: Vec<AffectedService>,
     /// The values that set the hurt requests apart, the clearest first.
     pub fields: Vec<CauseField>,
-    /// The query of the strongest evidence.
+    /// The query of the strongest evidence. For a silence, it finds the records of the service.
     pub query: String,
     /// The records of that evidence among their like, if a condition tells them apart.
     pub comparison: Option<CauseComparison>,
@@ -253,4 +253,7 @@ pub struct Evidence {
     /// The number of records that `query` finds in the time range. Null if the time ran out.
     #[schema(required)]
     pub count: Option<u64>,
+    /// The number of requests that these records belong to. Null if they were not counted.
+    #[schema(required)]
+    pub requests: Option<u64>,
 }

@@ -1,62 +1,44 @@
-//! Turns an incident into a cause: its kind, its numbers, the affected services and its examples.
+//! Turns an incident into a cause: its kind, its evidence, the affected services and its examples.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{CanonicalId, UnixNanos};
-
-use super::causes::{self, Finding, Incident, Measure, Name, Point, Request, Symptom, Timeline};
+use super::causes::{self, Finding, Incident, Measure, Name, Point, Symptom, Timeline};
+use super::evidence::Piece;
 use super::fields::Examples;
-use super::{queries, sentences};
-use crate::language::Query;
+use super::sentences;
+use super::totals::Totals;
+use crate::output::human_duration::human_duration;
 use crate::response::{
     AffectedService, Alternative, Cause, CauseKind, Culprit, CulpritKind, Evidence, TargetKind,
 };
-use crate::search::error_records::hash_of;
 
-const EVIDENCE_MAX: usize = 8;
-/// A finding with this share of the best score also counts for the beginning of its cause.
-const STRONG_SHARE: f64 = 0.125;
 const EXAMPLE_JOURNEYS: usize = 3;
-/// The parts of the time range in which hurt requests are counted.
-const TREND_BUCKETS: usize = 30;
 
 pub(super) fn cause(
     timeline: &Timeline,
     incident: &Incident,
     examples: &Examples,
-    scope: Option<&Query>,
+    pieces: &[Piece<'_>],
+    totals: &Totals,
 ) -> Cause {
-    let findings = &incident.findings;
-    let first = &findings[0];
+    let first = &incident.findings[0];
     let text = |name: Name| timeline.names.text(name).to_owned();
-    let example_of = |it: &Finding| examples.get(&it.failure(timeline)?.record.0);
-    let evidence_of = |finding: &Finding| {
-        let example = example_of(finding);
-        let journeys = journeys(timeline, finding);
-        Evidence {
-            summary: sentences::finding(timeline, finding, example),
-            query: queries::evidence(timeline, finding, (example, &journeys), scope),
-            count: None,
-            journeys,
-        }
-    };
-    let mut evidence = Vec::from_iter(findings.iter().take(EVIDENCE_MAX).map(evidence_of));
     let kind = kind(timeline, incident);
-    let summary = sentences::cause(timeline, incident, kind, &evidence[0].summary);
-    if let Some(more) = findings.len().checked_sub(EVIDENCE_MAX).filter(|more| *more > 0) {
-        evidence[EVIDENCE_MAX - 1].summary += &format!(" {more} weaker findings are not listed.");
-    }
+    let sentence = |finding: &Finding| {
+        let example = finding.failure(timeline).and_then(|it| examples.get(&it.record.0));
+        sentences::finding(timeline, finding, example)
+    };
+    let summary = sentences::cause(timeline, incident, kind, &sentence(first));
+    let summary_of = |piece: &Piece<'_>| match piece.finding {
+        Some(finding) => sentence(finding),
+        None => sentences::lead(timeline, incident, kind).unwrap_or_default(),
+    };
+    let evidence = evidence(timeline, incident, pieces, summary_of);
     let service = match first.blame.culprit {
         causes::Culprit::Customer(_) => first.service,
         other => other.name(),
     };
-    let ends: Option<Vec<u32>> = findings.iter().map(|finding| finding.rise.ended).collect();
-    let last =
-        ends.and_then(|ends| ends.into_iter().max()).map(|it| &timeline.requests[it as usize]);
-    let strong = incident.own().filter(|finding| finding.score >= STRONG_SHARE * first.score);
     let baseline = timeline.period_of(&first.rise.baseline);
-    let hurt =
-        || incident.hurt.values().map(|it| (it, timeline.weight(&it.point) * it.added_share));
     let mut seen = incident.hurt.values().map(|hurt| &hurt.point).chain(&first.spared);
     Cause {
         service: text(service),
@@ -72,46 +54,55 @@ pub(super) fn cause(
             summary: sentences::alternative(timeline, first, rival),
         }),
         summary,
-        began: timeline.time(strong.fold(first.rise.began, |began, it| began.min(it.rise.began))),
-        ended: last.and_then(|last| times(last).last()).map(|(time, _)| time),
+        began: totals.began,
+        ended: totals.ended,
         baseline_start: baseline.start,
         baseline_end: baseline.end,
-        requests: hurt().map(|(_, weight)| weight).sum::<f64>().round() as u64,
-        failed_requests: hurt().filter(|(it, _)| it.has_failed).map(|it| it.1).sum::<f64>().round()
-            as u64,
-        lost_ns: hurt().map(|(it, weight)| it.lost_ns as f64 * weight).sum::<f64>() as i64,
-        is_estimate: is_estimate(timeline, incident),
+        requests: totals.requests,
+        failed_requests: totals.failed_requests,
+        lost_ns: totals.lost_ns,
+        is_estimate: totals.is_estimate,
         has_ids: seen.any(|point| timeline.request(point).has_id()),
-        trend: trend(timeline, incident),
-        affected: affected(timeline, incident),
+        trend: totals.trend.clone(),
+        affected: affected(timeline, incident, totals.scale),
         fields: Vec::new(),
-        query: evidence[0].query.clone(),
-        comparison: queries::comparison(timeline, first, example_of(first), scope),
+        query: pieces[0].earlier_records.as_ref().unwrap_or(&evidence[0].query).clone(),
+        comparison: pieces[0].counted.comparison.clone(),
         evidence,
     }
 }
 
-/// The hashes of the ids of the hurt requests, if the requests have ids and are no sample.
-pub(super) fn hashes(timeline: &Timeline, incident: &Incident) -> Option<HashSet<u64>> {
-    let requests = incident.hurt.values().map(|hurt| timeline.request(&hurt.point));
-    let hashes = HashSet::from_iter(requests.flat_map(|request| {
-        let others = request.counted.iter().filter_map(|(_, hash)| *hash);
-        others.chain(CanonicalId::of(&request.id).map(hash_of))
-    }));
-    Some(hashes).filter(|hashes| !hashes.is_empty() && !is_estimate(timeline, incident))
-}
-
-/// Whether a hurt request stands for others that were not counted one by one.
-fn is_estimate(timeline: &Timeline, incident: &Incident) -> bool {
-    let mut requests = incident.hurt.values().map(|hurt| timeline.request(&hurt.point));
-    requests.any(|request| request.weight > 1.0 && request.counted.is_empty())
-}
-
-/// The times of the requests that one stands for, each with their number.
-fn times(request: &Request) -> impl Iterator<Item = (UnixNanos, f64)> {
-    let counted = request.counted.iter().map(|(time, _)| (*time, 1.0));
-    let own = request.counted.is_empty().then_some((request.time, f64::from(request.weight)));
-    counted.chain(own)
+/// The evidence of an incident. Pieces with the same query become one.
+fn evidence(
+    timeline: &Timeline,
+    incident: &Incident,
+    pieces: &[Piece<'_>],
+    summary_of: impl Fn(&Piece<'_>) -> String,
+) -> Vec<Evidence> {
+    let mut all: Vec<Evidence> = Vec::new();
+    for piece in pieces {
+        let mut summary = summary_of(piece);
+        if let Some(known) = all.iter_mut().find(|known| known.query == piece.counted.query) {
+            known.summary += &format!(" {summary}");
+            continue;
+        }
+        if let Some(length_ns) = piece.counted.excerpt_ns {
+            summary += &format!(" The query covers {} of that time.", human_duration(length_ns));
+        }
+        all.push(Evidence {
+            summary,
+            journeys: journeys(timeline, piece.finding.unwrap_or(&incident.findings[0])),
+            query: piece.counted.query.clone(),
+            count: piece.counted.records,
+            requests: piece.counted.requests,
+        });
+    }
+    let listed = pieces.iter().filter(|piece| piece.finding.is_some()).count();
+    let more = incident.findings.len() - listed;
+    if let Some(last) = all.last_mut().filter(|_| more > 0) {
+        last.summary += &format!(" Weaker findings that are not listed: {more}.");
+    }
+    all
 }
 
 fn culprit(timeline: &Timeline, incident: &Incident, culprit: causes::Culprit) -> Culprit {
@@ -167,22 +158,9 @@ fn kind(timeline: &Timeline, incident: &Incident) -> CauseKind {
     }
 }
 
-fn trend(timeline: &Timeline, incident: &Incident) -> Vec<u64> {
-    let range = &timeline.periods.range;
-    let mut sums = [0.0; TREND_BUCKETS];
-    for hurt in incident.hurt.values() {
-        for (time, weight) in times(timeline.request(&hurt.point)) {
-            let share = time.since(range.start) as f64 / range.end.since(range.start) as f64;
-            let bucket = ((share * TREND_BUCKETS as f64) as usize).min(TREND_BUCKETS - 1);
-            sums[bucket] += weight * hurt.added_share;
-        }
-    }
-    sums.map(|sum| sum.round() as u64).into()
-}
-
 /// The services that fail or wait because of the culprit, the most hurt first. A silence has no
 /// hurt requests: it affects the earlier callers, and the services that are silent too.
-fn affected(timeline: &Timeline, incident: &Incident) -> Vec<AffectedService> {
+fn affected(timeline: &Timeline, incident: &Incident, scale: f64) -> Vec<AffectedService> {
     // The hurt requests of each service, and those that a silence lets it miss.
     let mut requests: BTreeMap<&str, (f64, f64)> = BTreeMap::new();
     let mut by_request: BTreeMap<u32, BTreeSet<&str>> = BTreeMap::new();
@@ -201,7 +179,7 @@ fn affected(timeline: &Timeline, incident: &Incident) -> Vec<AffectedService> {
     }
     for (request, services) in by_request {
         let hurt = &incident.hurt[&request];
-        let weight = timeline.weight(&hurt.point) * hurt.added_share;
+        let weight = timeline.weight(&hurt.point) * hurt.added_share * scale;
         services.into_iter().for_each(|service| requests.entry(service).or_default().0 += weight);
     }
     if let causes::Culprit::Service(own) = incident.findings[0].blame.culprit {
@@ -241,7 +219,7 @@ fn waiting<'t>(
 
 /// Requests from the whole time of a finding, the newest first. For a silence, the last before it.
 fn journeys(timeline: &Timeline, finding: &Finding) -> Vec<String> {
-    let points = if finding.rise.hurt.is_empty() { &finding.spared } else { &finding.rise.hurt };
+    let points = if finding.shown.bad.is_empty() { &finding.spared } else { &finding.shown.bad };
     let some = points.iter().rev().step_by(points.len().div_ceil(EXAMPLE_JOURNEYS).max(1));
     let ids = some.map(|point| &*timeline.request(point).id);
     ids.filter(|id| !id.is_empty()).map(str::to_owned).collect()

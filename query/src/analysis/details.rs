@@ -13,10 +13,10 @@ use needle_storage::model::{
     ColumnValue, Record, RecordId, RecordsView, Signal, SpanId, SpanKind, StatusCode, Value, column,
 };
 
-use super::causes::{Failure, FailureKind, Name, Names, Process};
+use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
 use crate::journey::first_error;
 
-pub(super) const COLUMNS: [&str; 12] = [
+pub(super) const COLUMNS: [&str; 11] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
@@ -27,7 +27,6 @@ pub(super) const COLUMNS: [&str; 12] = [
     column::STATUS_MESSAGE,
     column::EVENTS,
     column::KIND,
-    column::SPAN_ID,
     column::LINKS,
 ];
 
@@ -88,12 +87,12 @@ fn roles_of(key: &str) -> Roles {
 }
 
 /// Keeps the value of a key for each role in which it has the best rank.
-fn offer(ranked: &mut Ranked, roles: Roles, mut name: impl FnMut() -> Name) {
-    for (_, role, rank) in roles {
+fn offer(ranked: &mut Ranked, roles: Roles, mut name: impl FnMut(&'static str) -> Name) {
+    for (key, role, rank) in roles {
         if let Some(known) = ranked.get_mut(*role as usize)
             && known.is_none_or(|(best, _)| *rank < best)
         {
-            *known = Some((*rank, name()));
+            *known = Some((*rank, name(key)));
         }
     }
 }
@@ -106,8 +105,8 @@ pub(super) struct Details {
     pub(super) step: Name,
     /// The pattern of the SQL of a span.
     pub(super) statement: Name,
-    /// The id of a producer span, or the one that a consumer span links to.
-    pub(super) message: Option<SpanId>,
+    /// The span that a consumer span links to.
+    pub(super) link: Option<SpanId>,
     /// By the status of a span or of a response.
     pub(super) failure: Option<Failure>,
     /// By the level of a log, or by an exception.
@@ -153,7 +152,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         let others = view.other_attributes(row).map(|(key, value)| (roles_of(key), value));
         let mut code = None;
         for (roles, value) in own.chain(others) {
-            offer(&mut ranked, roles, || names.of(&value.text()));
+            offer(&mut ranked, roles, |key| names.value_of(key, &value.text()));
             if roles.iter().any(|(_, role, _)| *role == Role::Status) {
                 code = code.or(failed_status(value));
             }
@@ -166,7 +165,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             customer,
             step: Name::NONE,
             statement: self.statement(row, names),
-            message: self.message(row),
+            link: self.link(row),
             failure,
             error,
             is_match,
@@ -182,7 +181,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             let mut ranked = Ranked::default();
             if let Ok(Value::Map(entries)) = Value::from_json(texts.values().value(code)) {
                 for (key, value) in &entries {
-                    offer(&mut ranked, roles_of(key), || names.of(&value.text()));
+                    offer(&mut ranked, roles_of(key), |key| names.value_of(key, &value.text()));
                 }
             }
             ranked
@@ -198,9 +197,8 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         *self.statements.entry(self.sources.get(row)).or_insert_with_key(pattern)
     }
 
-    fn message(&self, row: usize) -> Option<SpanId> {
+    fn link(&self, row: usize) -> Option<SpanId> {
         match self.view.kind(row)? {
-            SpanKind::PRODUCER => self.view.span_id(row),
             SpanKind::CONSUMER if self.view.links_json(row).is_some() => {
                 match self.view.record(row) {
                     Record::Span(span) => span.links.first()?.span_id,
@@ -220,7 +218,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
-        let mut failure = |kind, text: Option<&str>| {
+        let mut failure = |kind, sign, text: Option<&str>| {
             let lower = text.unwrap_or_default().to_lowercase();
             let of_code =
                 code.filter(|_| kind != FailureKind::Logged).map(|code| format!("HTTP {code}"));
@@ -229,6 +227,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                     .map_or(Name::NONE, |text| names.statement(text))
                     .or(names.of(&of_code.unwrap_or_default())),
                 kind,
+                sign,
                 code,
                 is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code))
                     || OVERLOAD_WORDS.iter().any(|word| lower.contains(word)),
@@ -247,13 +246,20 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             Signal::Spans => view.events_json(row).is_some_and(|it| it.contains("\"exception\"")),
         };
         match view.status(row) {
-            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => {
-                (Some(failure(FailureKind::Status, text().as_deref())), None)
-            }
+            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => (
+                Some(failure(FailureKind::Status, FailureSign::SpanStatus, text().as_deref())),
+                None,
+            ),
             Some(StatusCode::OK) => (None, None),
             _ => {
-                let by_code = of_code.map(|kind| failure(kind, None));
-                (by_code, has_error.then(|| failure(FailureKind::Logged, text().as_deref())))
+                let by_code = of_code
+                    .zip(code)
+                    .map(|(kind, code)| failure(kind, FailureSign::Code(code), None));
+                let sign = match view.signal {
+                    Signal::Logs => FailureSign::Level,
+                    Signal::Spans => FailureSign::Exception,
+                };
+                (by_code, has_error.then(|| failure(FailureKind::Logged, sign, text().as_deref())))
             }
         }
     }

@@ -14,7 +14,8 @@
 //! 2. [`read`] chooses the requests for that, and [`slices`] of usual ones if the times are large.
 //! 3. [`requests`] stitches them, and adds what the [`details`] of their records say.
 //! 4. [`causes`] finds the incidents and their culprits. The store confirms each [`silence`].
-//! 5. [`describe`] words each cause, and [`fields`] finds what sets its requests apart.
+//! 5. [`evidence`] writes a query for each finding and counts it, which gives the [`totals`].
+//! 6. [`describe`] words each cause, and [`fields`] finds what sets its requests apart.
 //!
 //! The answer depends on the records and the times alone: no seed, and no order of a hash table.
 
@@ -22,9 +23,10 @@ mod causes;
 mod counts;
 mod describe;
 mod details;
+mod evidence;
 mod fields;
+mod messages;
 mod periods;
-mod queries;
 mod read;
 mod requests;
 mod scope;
@@ -34,16 +36,17 @@ mod slices;
 mod source;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod verdict;
 
 use std::collections::HashSet;
 
-use needle_storage::ReadError;
-
+use crate::error::QueryError;
 use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, WhyAnswer};
 pub(crate) use causes::Periods;
 pub(crate) use periods::periods;
+pub(crate) use requests::own_times;
 pub(crate) use scope::{scope_of, without_outcomes};
 pub(crate) use source::{Budget, Source};
 
@@ -58,21 +61,24 @@ pub(crate) struct Diagnosis {
     pub(crate) hurt: Vec<Option<HashSet<u64>>>,
 }
 
-/// The causes of what has changed in the time range. The queries that show the evidence lie within
-/// `scope`.
+/// The causes of what has changed in the time range.
 pub(crate) fn why(
     source: &Source<'_, impl crate::journey::bulk::BulkReader>,
     periods: Periods,
-    scope: Option<&crate::Query>,
-) -> Result<Diagnosis, ReadError> {
+) -> Result<Diagnosis, QueryError> {
     let read::Sample { timeline, mut coverage, is_cut } = read::sample(source, periods)?;
     let comparisons = timeline.comparisons();
     let mut confirm = |finding| silence::checked(source, &timeline, finding, &mut coverage);
     let incidents = causes::incidents(&timeline, &comparisons, &mut confirm)?;
     let mut answer = WhyAnswer::default();
+    let mut hurt = Vec::new();
+    let counter = evidence::EvidenceCounter::new(source, &timeline);
     for incident in &incidents {
         let examples = fields::examples(source.reader, &timeline, incident, &mut coverage)?;
-        let mut cause = describe::cause(&timeline, incident, &examples, scope);
+        let pieces = evidence::pieces(&counter, incident, &mut coverage)?;
+        let totals = totals::Totals::of(&timeline, incident, &pieces);
+        let mut cause = describe::cause(&timeline, incident, &examples, &pieces, &totals);
+        hurt.push(totals.hashes);
         if answer.causes.len() < CAUSES_WITH_FIELDS {
             cause.fields = fields::telling(source.reader, &timeline, incident, &mut coverage)?;
         }
@@ -88,6 +94,5 @@ pub(crate) fn why(
         answer.completeness.reasons.push(reason.to_owned());
     }
     verdict::add(&mut answer, &timeline, comparisons.first(), &source.predicate);
-    let hurt = incidents.iter().map(|incident| describe::hashes(&timeline, incident)).collect();
     Ok(Diagnosis { answer, hurt })
 }

@@ -14,6 +14,7 @@ use needle_storage::{Coverage, ReadError, Search};
 
 use super::causes::{Periods, Request, Timeline};
 use super::counts::{Counter, Counts, Member, Risen, Strata};
+use super::messages;
 use super::requests::{Read, RequestReader};
 use super::slices::{RecordCounter, Slice, Slicer};
 use super::source::Source;
@@ -27,8 +28,10 @@ const SLICES: [u64; 3] = [12, 6, 1];
 const WHOLE_PARTS: [u64; 3] = [1, 2, 12];
 /// Otherwise its slices have this part.
 const SLICED_PARTS: [u64; 3] = [8, 10, 60];
-/// The times of so many rises get slices of their own, and usual requests of their service.
-const RISES_WITH_SLICES: usize = 3;
+/// So many different times of rises get slices of their own.
+const TIMES_WITH_SLICES: usize = 4;
+/// The strongest rise of each gets usual requests of its service, as do so many of all.
+const RISES_WITH_USUAL: usize = 3;
 /// A service or an operation needs so many usual requests in a period.
 const USUAL_REQUESTS: usize = 24;
 /// What is assumed before a slice has shown it.
@@ -75,8 +78,12 @@ pub(super) fn sample(
     });
     let mut rises = Vec::from_iter(&counts.risen);
     rises.sort_by(|one, other| other.evidence.total_cmp(&one.evidence));
-    rises.truncate(RISES_WITH_SLICES);
-    rises.iter().for_each(|rise| slicers[0].divide_at(&rise.window));
+    // One fault lets many counts rise at the same time.
+    let is_first = |at: &usize| rises[..*at].iter().all(|other| !other.is_simultaneous(rises[*at]));
+    let firsts = Vec::from_iter((0..rises.len()).filter(is_first).take(TIMES_WITH_SLICES));
+    firsts.iter().for_each(|at| slicers[0].divide_at(&rises[*at].window));
+    let chosen = (0..rises.len()).filter(|at| *at < RISES_WITH_USUAL || firsts.contains(at));
+    let rises = Vec::from_iter(chosen.map(|at| rises[at]));
 
     let reader = RequestReader::new(source, &counts.new_errors, coverage);
     let mut all =
@@ -113,7 +120,8 @@ impl<R: BulkReader> Collector<'_, R> {
 
     /// The records of a request that are members of strata, of the first list only.
     fn memberships<'s>(strata: &'s Strata, read: &Read) -> Vec<&'s Member> {
-        let mut all = Vec::from_iter(read.records.iter().filter_map(|id| strata.members.get(id)));
+        let mut all =
+            Vec::from_iter(read.request.records.iter().filter_map(|id| strata.members.get(id)));
         let first = all.iter().map(|member| member.list).min();
         all.retain(|member| Some(member.list) == first);
         all
@@ -152,7 +160,7 @@ impl<R: BulkReader> Collector<'_, R> {
         }
         let earliest = if matches!(predicate, Predicate::All) { start } else { UnixNanos::MIN };
         let journeys = self.reader.journeys(&seeds, earliest)?;
-        self.records += journeys.iter().map(|read| read.records.len() as u64).sum::<u64>();
+        self.records += journeys.iter().map(|read| read.request.records.len() as u64).sum::<u64>();
         self.matches +=
             journeys.iter().filter(|_| weight <= 1.0).map(|read| read.matches).sum::<u64>();
         all.extend(journeys.into_iter().filter(|read| slice.time.contains(&read.request.time)));
@@ -203,11 +211,12 @@ impl<R: BulkReader> Collector<'_, R> {
         let count = self.reader.counter().count(&predicate, period)?;
         let mut all = self.reader.of_records(&self.newest(predicate, period)?)?;
         let ids: HashSet<RecordId> =
-            self.requests.iter().filter_map(|it| it.records.first().copied()).collect();
+            self.requests.iter().filter_map(|it| it.request.records.first().copied()).collect();
         all.retain(|read| {
-            !ids.contains(&read.records[0]) && Self::memberships(self.strata, read).is_empty()
+            !ids.contains(&read.request.records[0])
+                && Self::memberships(self.strata, read).is_empty()
         });
-        all.sort_by_key(|read| read.records[0]);
+        all.sort_by_key(|read| read.request.records[0]);
         let weight = ((count as f32 - known_weight) / all.len() as f32).max(1.0);
         let step_ns = period.end.since(period.start) / all.len().max(1) as i64;
         for (at, mut read) in (0..).zip(all) {
@@ -238,7 +247,7 @@ impl<R: BulkReader> Collector<'_, R> {
 
     /// Tells the requests from the background journeys, as the list of journeys does.
     fn finish(self, periods: Periods, counts: &Counts) -> Result<(Timeline, Coverage), ReadError> {
-        let Collector { source, reader, requests, .. } = self;
+        let Collector { source, mut reader, requests, .. } = self;
         let unserved = requests.iter().filter_map(|read| read.unserved.as_ref());
         let names =
             BTreeSet::from_iter(unserved.filter(|it| it.may_be_request).map(|it| &*it.service));
@@ -258,7 +267,10 @@ impl<R: BulkReader> Collector<'_, R> {
                 unserved.is_some_and(|it| it.is_background(with_spans.contains(&*it.service)));
             Request { is_background, ..request }
         });
-        let mut timeline = Timeline::new(reader.names, requests.collect(), periods);
+        let mut requests = Vec::from_iter(requests);
+        let of_messages = messages::add_linked(source.reader, &mut reader.names, &mut requests)?;
+        reader.coverage.add_failures(of_messages.failures);
+        let mut timeline = Timeline::new(reader.names, requests, periods);
         timeline.counted_from = counts.from;
         timeline.single_errors = counts.single_errors;
         Ok((timeline, reader.coverage))

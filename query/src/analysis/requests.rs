@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
+use needle_storage::model::labels::{LabelSourceReader, label_keys};
 use needle_storage::model::{RecordId, Signal, UnixNanos};
 use needle_storage::predicate::{DurationReader, IdKind, Predicate};
 use needle_storage::{ColumnScan, Coverage, ReadError};
@@ -25,9 +26,7 @@ type DetailsById = HashMap<RecordId, Details, ahash::RandomState>;
 /// A request as it was read: with the time of its first matching record, and the weight 1.
 pub(super) struct Read {
     pub(super) request: Request,
-    /// Ascending, and at least one.
-    pub(super) records: Vec<RecordId>,
-    /// How many of them match the query.
+    /// How many of its records match the query.
     pub(super) matches: u64,
     pub(super) unserved: Option<Unserved>,
 }
@@ -134,6 +133,8 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             let customer = details.get(&member.record_id)?.customer;
             customer.is_some().then_some(((member.time, member.record_id), customer))
         });
+        let mut records = Vec::from_iter(journey.members.iter().map(|member| member.record_id));
+        records.sort_unstable();
         let request = Request {
             id: journey.id.as_str().into(),
             time,
@@ -142,16 +143,10 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             customer: customers.min_by_key(|(order, _)| *order).map_or(Name::NONE, |it| it.1),
             is_arriving: journey.extent.1.0.abs_diff(self.now.0) < ARRIVAL_NS,
             visits: visits(&nodes),
+            records,
             ..Request::default()
         };
-        let mut records = Vec::from_iter(journey.members.iter().map(|member| member.record_id));
-        records.sort_unstable();
-        Some(Read {
-            request,
-            records,
-            matches: matching.count() as u64,
-            unserved: journey.unserved,
-        })
+        Some(Read { request, matches: matching.count() as u64, unserved: journey.unserved })
     }
 
     /// The logs without ids among some seeds. Each counts as a request.
@@ -163,7 +158,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             start: seeds.start,
             end: seeds.end,
             columns: &COLUMNS,
-            attributes: &ATTRIBUTES,
+            attributes: &Vec::from_iter(ATTRIBUTES.iter().copied().chain(label_keys())),
             also: Some(&HAS_DURATION),
         };
         let mut all = Vec::new();
@@ -171,6 +166,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
         let coverage = self.reader.scan(&scan, &mut |view, rows| {
             let mut reader = DetailReader::new(view, self.new_errors);
             let durations = DurationReader::new(view);
+            let labels = LabelSourceReader::new(view);
             for row in rows.iter().map(|row| *row as usize) {
                 let Details { process, customer, failure, error, .. } =
                     reader.read(row, true, names);
@@ -178,6 +174,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                 let duration_ns = durations.get(row).unwrap_or(0);
                 let visit = Visit {
                     service: names.of(view.service(row)),
+                    operation: names.of(&labels.get(row).label().unwrap_or_default()),
                     process,
                     record: (view.record_id(row), time),
                     is_match: true,
@@ -195,19 +192,36 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                     weight: 1.0,
                     customer,
                     visits,
+                    records: vec![view.record_id(row)],
                     ..Request::default()
                 };
-                all.push(Read {
-                    request,
-                    records: vec![view.record_id(row)],
-                    matches: 1,
-                    unserved: None,
-                });
+                all.push(Read { request, matches: 1, unserved: None });
             }
         })?;
         self.coverage.include(coverage);
         Ok(all)
     }
+}
+
+/// The values of `own_time()` for the seeds of a journey. The first record of a visit has its own
+/// time, and a call has its time outside of the callee, or of the shortest of several.
+pub(crate) fn own_times(journey: &BulkJourney) -> Vec<(RecordId, i64)> {
+    let Some(tree) = &journey.tree else { return Vec::new() };
+    let mut names = Names::default();
+    let details = DetailsById::default();
+    let nodes = tree.journey.nodes.iter().zip(&tree.records);
+    let nodes = nodes.map(|node| request_node(node, journey.extent.0, &details, &mut names));
+    let mut times: HashMap<RecordId, i64, ahash::RandomState> = HashMap::default();
+    for visit in visits(&Vec::from_iter(nodes)) {
+        times.insert(visit.record.0, visit.own_ns);
+        times.extend(visit.outside_calls.iter().map(|call| (call.record.0, call.duration_ns)));
+        if let Some(call) = visit.call.filter(|call| !call.is_message) {
+            let longest = times.entry(call.record.0).or_default();
+            *longest = call.gap_ns.max(*longest);
+        }
+    }
+    let seeds = journey.members.iter().filter(|member| member.is_seed);
+    seeds.filter_map(|seed| Some((seed.record_id, *times.get(&seed.record_id)?))).collect()
 }
 
 /// Its times count from `zero`.
@@ -246,7 +260,7 @@ fn request_node(
         target_kind: node.target_kind,
         statement: own.statement,
         is_duplicate: node.is_duplicate(),
-        message: own.message,
+        link: own.link,
         failure: if node.is_span { own.failure } else { logs().find_map(|(_, log)| log.failure) },
         logs: logs().map(|(time, log)| (corrected(time), log.step)).collect(),
         logged_errors: errors.chain(own.error.filter(|_| node.is_span)).collect(),

@@ -1,6 +1,7 @@
 //! Takes the conditions on the outcome of a request out of a filter. With them, all requests of the
 //! baseline would have the trouble too.
 
+use needle_sql::steps::Step;
 use needle_storage::predicate::{Field, Predicate};
 
 use crate::language::{Query, describe, is_beside_status, is_on_status_of_logs};
@@ -22,6 +23,20 @@ pub(crate) fn scope_of(query: &Query) -> Option<Query> {
     let (filter, steps) = records.split_at(Query::pipe_position(records).unwrap_or(records.len()));
     let text = format!("{} {steps}", kept_text(filter.trim()).join(" "));
     Query::parse(text.trim()).ok().filter(|scope| !matches!(scope.text(), "" | "*"))
+}
+
+/// A query as the condition of a relation. None if it has other steps than `where`.
+pub(super) fn as_condition(query: &Query) -> Option<String> {
+    let text = query.text();
+    if Query::pipe_position(text).is_none() {
+        return Some(text.to_owned());
+    }
+    let clauses = describe(text, None).clauses;
+    let conditions = clauses.iter().filter_map(|clause| {
+        Some(format!("({})", text[clause.terms.first()?.start..clause.end].trim()))
+    });
+    let has_only_tests = query.steps.iter().all(|step| matches!(step, Step::Where(_)));
+    has_only_tests.then(|| Vec::from_iter(conditions).join(" "))
 }
 
 /// The parts of a filter that [`without_outcomes`] keeps.

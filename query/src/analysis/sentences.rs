@@ -6,7 +6,7 @@ use needle_storage::model::Record;
 use needle_storage::short_message;
 
 use super::causes::{
-    Blame, Culprit, FailureKind, Finding, Incident, Measure, Name, Step, Symptom, Timeline,
+    Blame, Culprit, FailureKind, Finding, Incident, Measure, Name, Party, Step, Symptom, Timeline,
 };
 use crate::journey::first_error;
 use crate::output::human_duration::human_duration;
@@ -26,25 +26,22 @@ pub(super) fn cause(
     let sentences = [
         lead(timeline, incident, kind),
         Some(first.to_owned()),
-        others_of(finding.blame.culprit)
-            .filter(|_| finding.blame.load.is_none())
-            .map(|others| format!("That share is of all {others}.")),
         finding.rise.recurs.then(|| "It comes in bursts.".to_owned()),
     ];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }
 
 /// Names the culprit, unless the sentence of the first finding does.
-fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<String> {
+pub(super) fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<String> {
     let first = &incident.findings[0];
     let culprit = first.blame.culprit;
     let name = culprit_name(timeline, &first.blame);
     let is_narrowed = first.blame.version.or(first.blame.instance).is_some();
-    let is_silent = |it: &&Finding| matches!(it.symptom, Symptom::Silent { .. });
-    let silent = incident.findings.iter().filter(is_silent).count();
+    let silent = incident.findings.iter().filter(|it| it.is_silence()).count();
     let is_error = kind == CauseKind::Errors;
     let users = HashSet::<Name>::from_iter(incident.own().map(|finding| finding.service)).len();
-    let word = if others_of(culprit).is_some() { "in" } else { "for" };
+    let is_party = matches!(culprit, Culprit::Zone(_) | Culprit::Machine(_) | Culprit::Customer(_));
+    let word = if is_party { "in" } else { "for" };
     let for_users = if users > 1 { format!(" {word} {users} services") } else { String::new() };
     let is_of_own_service = culprit == Culprit::Service(first.service);
     let is_called = first.rise.hurt.last().is_some_and(|point| point.call.is_some());
@@ -74,23 +71,13 @@ fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) -> Option<Str
         (Culprit::Target(_), Symptom::Errors { kind: FailureKind::Rejected, .. }, _) => {
             "refuses requests".to_owned()
         }
-        _ if is_error && others_of(culprit).is_some() => format!("has failing requests{for_users}"),
+        _ if is_error && is_party => format!("has failing requests{for_users}"),
         (Culprit::Customer(_), ..) => format!("has slow requests{for_users}"),
         _ if is_error => format!("fails{for_users}"),
         _ if kind == CauseKind::Network => "has slow connections".to_owned(),
         _ => format!("is slow{for_users}"),
     };
     Some(format!("{name} {what}."))
-}
-
-/// What a culprit is one of, if a service has several of them.
-fn others_of(culprit: Culprit) -> Option<&'static str> {
-    match culprit {
-        Culprit::Zone(_) => Some("zones"),
-        Culprit::Machine(_) => Some("machines"),
-        Culprit::Customer(_) => Some("customers"),
-        _ => None,
-    }
 }
 
 /// The name of a culprit at the start of a sentence.
@@ -161,10 +148,13 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
     let name = |name| service_name(timeline, name);
     let rise = &finding.rise;
     let service = name(finding.service);
-    let unit = unit(timeline, finding);
-    let share = percent(rise.during.value());
+    let unit = unit(timeline, finding) + &within_party(timeline, finding);
+    let shown = finding.shown.share(timeline);
+    let share = percent(
+        if rise.recurs && finding.shown.party.is_none() { rise.during } else { shown }.value(),
+    );
     let usual_share = percent(rise.usual.value());
-    let count = rise.during.marks.round();
+    let count = shown.marks.round();
     let shares = match (finding.is_rare, rise.is_by_time) {
         (true, _) if count == 1.0 => "for the first time".to_owned(),
         (true, _) => format!("{count} times, and never in the baseline"),
@@ -206,7 +196,7 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
                 after.unwrap_or_default()
             )
         }
-        Symptom::Silent { for_ns, has_other_records } => {
+        Symptom::Silent { for_ns, has_other_records, .. } => {
             let sent = if rise.ended.is_some() { "sent" } else { "has sent" };
             let which = if has_other_records { " that matches the query" } else { "" };
             format!("{service} {sent} nothing{which} for {}.", human_duration(for_ns))
@@ -232,6 +222,10 @@ fn fails(timeline: &Timeline, finding: &Finding, kind: FailureKind) -> String {
     match kind {
         FailureKind::OfCaller => format!("Calls to {service} fail"),
         FailureKind::Logged => format!("{service} reports an error"),
+        // The baseline may have the same status without that effect.
+        FailureKind::Rejected if finding.failure(timeline).is_some_and(|it| it.is_fatal) => {
+            format!("{service} refuses the client, which then fails,")
+        }
         FailureKind::Rejected => format!("{service} refuses the client"),
         FailureKind::Status => format!("{service} fails"),
     }
@@ -243,13 +237,25 @@ fn unit(timeline: &Timeline, finding: &Finding) -> String {
     let request = point.map(|point| timeline.request(point));
     let noun = if request.is_some_and(|it| it.is_background) { "runs" } else { "requests" };
     match timeline.names.text(finding.operation) {
-        _ if request.is_some_and(|request| !request.has_id()) => "its logs".to_owned(),
+        "" if request.is_some_and(|request| !request.has_id()) => "its logs".to_owned(),
         _ if point.is_some_and(|point| point.call.is_some()) => {
             format!("the {noun} that make them")
         }
         "" => format!("its {noun}"),
         operation if noun == "runs" => format!("the runs of {}", quoted(operation)),
         operation => format!("the requests to {}", quoted(operation)),
+    }
+}
+
+/// The end of a unit, if the share is of the rows of one party.
+fn within_party(timeline: &Timeline, finding: &Finding) -> String {
+    let text = |name| timeline.names.text(name);
+    match finding.shown.party {
+        Some((Party::Caller(name), _)) => format!(" from {}", text(name)),
+        Some((Party::Zone(name), _)) => format!(" in the zone {}", text(name)),
+        Some((Party::Machine(name), _)) => format!(" on the machine {}", text(name)),
+        Some((Party::Customer(name), _)) => format!(" for the customer {}", text(name)),
+        None => String::new(),
     }
 }
 
@@ -309,7 +315,7 @@ pub(super) fn percent(share: f64) -> String {
     let digits = match 100.0 * share {
         0.0 => 0,
         ..0.1 => 2,
-        ..10.0 | 99.5..100.0 => 1,
+        ..10.0 | 99.5..99.95 => 1,
         _ => 0,
     };
     format!("{:.digits$} %", 100.0 * share)

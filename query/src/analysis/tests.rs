@@ -1,6 +1,7 @@
 //! Tests the causes of generated incidents. The second of two hours is the time range.
 
 mod culprits;
+mod evidence;
 mod many_services;
 mod volume;
 
@@ -39,12 +40,31 @@ impl Case {
         Case { store }
     }
 
+    /// The answer, of which each query has to give its count.
     fn ask(&self, request: WhyRequest, records_max: u64) -> WhyAnswer {
         let (engine, tenant) = (self.store.engine(), Tenant::default());
+        let asked = engine.why_within(&tenant, request, Budget(records_max));
+        let answer = self.store.runtime.block_on(asked).unwrap();
+        for evidence in answer.causes.iter().flat_map(|cause| &cause.evidence) {
+            assert_eq!(evidence.count, Some(self.count(&evidence.query, &answer)), "{evidence:#?}");
+        }
+        answer
+    }
+
+    /// The records of a query in the time range of an answer.
+    fn count(&self, text: &str, answer: &WhyAnswer) -> u64 {
+        let query = Query::parse(text).unwrap();
+        let request = SearchRequest {
+            query,
+            start: Some(answer.start),
+            end: Some(answer.end),
+            ..SearchRequest::default()
+        };
         self.store
             .runtime
-            .block_on(engine.why_within(&tenant, request, Budget(records_max)))
+            .block_on(self.store.engine().count(&Tenant::default(), request))
             .unwrap()
+            .count
     }
 
     fn why(&self) -> WhyAnswer {
@@ -59,12 +79,6 @@ impl Case {
         let cause = answer.causes.remove(0);
         let off_s = cause.began.0.abs_diff(at_minute(minute).0) / SECOND;
         assert!(off_s <= 300, "it began {off_s} s from minute {minute}: {cause:#?}");
-        let query = Query::parse(&cause.query).unwrap();
-        let WhyRequest { start, end, .. } = second_hour();
-        let request = SearchRequest { query, start, end, ..SearchRequest::default() };
-        let found =
-            self.store.runtime.block_on(self.store.engine().count(&Tenant::default(), request));
-        assert_eq!(cause.evidence[0].count, Some(found.unwrap().count), "{}", cause.query);
         assert!(self.store.count(&cause.query).count > 0, "{}", cause.query);
         cause
     }
@@ -196,7 +210,8 @@ fn time_is_blamed_on_the_service_or_the_way_that_takes_it() {
     };
     let shift = after(|fate| fate.of("pay").own_ms *= 1.8).check("pay", CauseKind::Slow, 90.0);
     assert_eq!(affected(&shift), ["web"]);
-    after(|fate| fate.of("bank").own_ms += 500.0).check("bank", CauseKind::Slow, 90.0);
+    let logged = after(|fate| fate.of("bank").own_ms += 500.0).check("bank", CauseKind::Slow, 90.0);
+    assert_eq!(logged.evidence[0].count, Some(logged.requests), "{logged:#?}");
     after(|fate| fate.of("cart").way_ms += 300.0).check("cart", CauseKind::Network, 90.0);
     after(|fate| fate.of("cart").queries = 12).check("cart", CauseKind::Changed, 90.0);
 }
@@ -390,6 +405,8 @@ fn the_queries_of_a_cause_stay_within_the_query() {
     for text in [
         "service:web customer:c3",
         "service:web (customer:c3 status:error) duration>1ms",
+        "service:web | where customer:c3",
+        "| where customer:c3 | where -parent(*)",
         "service:web | set c = customer | where c:c3",
     ] {
         let request = WhyRequest { query: Query::parse(text).unwrap(), ..second_hour() };
@@ -411,6 +428,7 @@ fn a_silence_counts_no_requests_that_never_came() {
     records.retain(|record| record.common().time < at_minute(100.0));
     let cause = Case::with(&records).why().causes.remove(0);
     assert_eq!((cause.requests, cause.has_ids), (0, true), "{cause:#?}");
+    assert_eq!((&*cause.query, cause.evidence[0].count), ("service:web", Some(0)));
 
     let log = |(minute, service): (u32, &str)| {
         let (time, service) = (at_minute(minute.into()), service.to_owned());

@@ -3,10 +3,11 @@
 use needle_sql::steps::{JourneyDetail, JourneySource, JourneyTree, JourneyVisitor, Seeds};
 use needle_sql::{JourneyTables, NamedJourney, NamedJourneyVisitor, SqlError};
 use needle_storage::Coverage;
-use needle_storage::model::UnixNanos;
+use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::{Predicate, RecordSet};
 
 use super::context::QueryContext;
+use crate::analysis::own_times;
 use crate::journey::bulk::{self, BulkJourney, Detail};
 use crate::journey::list::summary_without_error;
 use crate::search::prefer_ids::prefer_ids;
@@ -29,6 +30,16 @@ impl JourneySource for QueryContext {
         bulk::journeys_with(self, seeds, (wanted, trees_with), &mut |journeys| {
             let trees = journeys.into_iter().map(|journey| tree_of(journey, detail, now));
             visit(&trees.collect::<Vec<_>>())
+        })
+    }
+
+    fn own_times(
+        &self,
+        seeds: &Seeds,
+        visit: &mut dyn FnMut(RecordId, i64) -> Result<(), SqlError>,
+    ) -> Result<Coverage, SqlError> {
+        bulk::journeys(self, seeds, Detail::OwnTree(UnixNanos::now()), &mut |journeys| {
+            journeys.iter().flat_map(own_times).try_for_each(|(seed, nanos)| visit(seed, nanos))
         })
     }
 

@@ -1,6 +1,6 @@
 //! Finds the root causes of incidents.
 
-use std::collections::HashMap;
+use std::ops::Range;
 
 use needle_storage::model::{Tenant, UnixNanos};
 
@@ -26,14 +26,12 @@ impl QueryEngine {
         budget: Budget,
     ) -> Result<WhyAnswer, QueryError> {
         self.answer("why", tenant, move |context| {
-            let mut answer = diagnose(context, request.clone(), budget)?.answer;
-            count_evidence(context, &mut answer)?;
-            Ok(answer)
+            Ok(diagnose(context, request.clone(), budget)?.answer)
         })
         .await
     }
 
-    /// The causes with their hurt requests, and without the counts of their evidence.
+    /// The causes with their hurt requests.
     pub(crate) async fn diagnose(
         &self,
         tenant: &Tenant,
@@ -48,28 +46,6 @@ impl Answer for Diagnosis {
     fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
         self.answer.remarks()
     }
-}
-
-/// Runs the query of each piece of evidence, until the deadline.
-fn count_evidence(context: &QueryContext, answer: &mut WhyAnswer) -> Result<(), QueryError> {
-    let context = context.unreported();
-    let mut known: HashMap<String, Option<u64>> = HashMap::new();
-    let all = answer.causes.iter_mut().flat_map(|cause| &mut cause.evidence);
-    for evidence in all.take_while(|_| !context.is_late()) {
-        let Ok(query) = Query::parse(&evidence.query) else { continue };
-        if !known.contains_key(&evidence.query) {
-            let selection = context.select(&query, Some(answer.start), Some(answer.end));
-            let count = match selection.and_then(|selection| selection.count()) {
-                Ok((count, coverage)) => coverage.covered.is_none().then_some(count),
-                // The causes stand without it.
-                Err(QueryError::TimedOut | QueryError::TooLarge(_)) => None,
-                Err(error) => return Err(error),
-            };
-            known.insert(evidence.query.clone(), count);
-        }
-        evidence.count = known[&evidence.query];
-    }
-    Ok(())
 }
 
 fn diagnose(
@@ -88,8 +64,19 @@ fn diagnose(
     let all = || periods.others.iter().chain([&periods.range]);
     let (start, end) = (all().map(|it| it.start).min(), all().map(|it| it.end).max());
     let predicate = context.select(&request.query, start, end)?.noting_skipped().stored()?;
-    let source = Source { reader: context, predicate, budget, now, is_late: &|| context.is_late() };
-    let mut diagnosis = analysis::why(&source, periods, scope.as_ref())?;
+    let select = &|query: &Query, time: &Range<UnixNanos>| {
+        context.unreported().select(query, Some(time.start), Some(time.end))?.stored()
+    };
+    let source = Source {
+        reader: context,
+        predicate,
+        scope,
+        select,
+        budget,
+        now,
+        is_late: &|| context.is_late(),
+    };
+    let mut diagnosis = analysis::why(&source, periods)?;
     let answer = &mut diagnosis.answer;
     if answer.requests == 0 {
         answer.notes.extend(context.notes(&request.query, &source.predicate, (start, end), true));

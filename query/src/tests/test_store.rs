@@ -169,6 +169,12 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
                 spans.set_scope(Some(scope.as_str()).filter(|_| !common.scope.is_empty()));
                 spans.set_resource(resource, Some(&common.service));
                 common.attributes.iter().for_each(|(key, it)| spans.attributes().push(key, it));
+                let linked = span.links.iter().filter_map(|link| link.trace_id.zip(link.span_id));
+                let links = Vec::from_iter(linked.map(|(trace, span)| {
+                    format!(r#"{{"trace_id":"{trace}","span_id":"{span}"}}"#)
+                }));
+                let links =
+                    if links.is_empty() { String::new() } else { format!("[{}]", links.join(",")) };
                 spans.append(&SpanRow {
                     start: common.time,
                     end: common.time.saturating_add_signed(span.duration_ns),
@@ -178,6 +184,7 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
                     kind: span.kind.0,
                     status_code: span.status.0,
                     status_message: span.status_message.as_deref().unwrap_or_default(),
+                    links: &links,
                     ..SpanRow::default()
                 });
             }

@@ -5,7 +5,7 @@ use anyhow::Context as _;
 use clap::Args;
 use jiff::Zoned;
 use needle_api::time::Rfc3339Time;
-use needle_api::{Cause, CauseField, WhyAnswer, name_of};
+use needle_api::{Cause, CauseField, Evidence, WhyAnswer, name_of};
 
 use crate::cli::arguments::time::parse_time;
 use crate::cli::arguments::{QuestionArguments, SelectionArguments};
@@ -138,11 +138,23 @@ fn details(cause: &Cause) -> Vec<(&'static str, String)> {
     }));
     let journeys = cause.evidence.first().map(|first| first.journeys.join(" "));
     details.push(("journeys", journeys.unwrap_or_default()));
-    details.push(("query", cause.query.clone()));
-    let count = cause.evidence.first().and_then(|first| first.count);
-    details.extend(count.map(|count| ("finds", plural(count, "record"))));
-    details.extend(cause.evidence.iter().skip(1).map(|also| ("also", also.summary.clone())));
+    for (at, evidence) in cause.evidence.iter().enumerate() {
+        if at > 0 || !cause.summary.contains(&evidence.summary) {
+            details.push((if at > 0 { "also" } else { "evidence" }, evidence.summary.clone()));
+        }
+        details.push(("query", evidence.query.clone()));
+        details.extend(found(evidence).map(|found| ("finds", found)));
+    }
     details
+}
+
+/// What the query of a piece of evidence finds.
+fn found(evidence: &Evidence) -> Option<String> {
+    let records = plural(evidence.count?, "record");
+    Some(match evidence.requests.filter(|_| evidence.requests != evidence.count) {
+        Some(requests) => format!("{records} in {}", plural(requests, "request")),
+        None => records,
+    })
 }
 
 #[cfg(test)]
@@ -157,7 +169,8 @@ mod tests {
                 "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
                 "has_ids":true,"affected":[{"service":"web"},{"service":"shop"}],
                 "fields":[{"field":"pod","value":"b","share":1.0,"usual_share":0.25}],
-                "evidence":[{"summary":"first","journeys":["r-1","r-2"]},{"summary":"slow","journeys":[]}]}"#,
+                "evidence":[{"summary":"payment fails","journeys":["r-1","r-2"],"query":"status:error"},
+                  {"summary":"slow","journeys":[],"query":"duration>=2s","count":9,"requests":3}]}"#,
         ))
         .unwrap();
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
@@ -171,6 +184,8 @@ mod tests {
           journeys   r-1 r-2
           query      status:error
           also       slow
+          query      duration>=2s
+          finds      9 records in 3 requests
         ");
     }
 }

@@ -18,7 +18,7 @@ pub(crate) fn wrap_columns() -> Option<usize> {
     std::io::stdout().is_terminal().then(terminal::columns)
 }
 
-/// The lines of the texts that are not empty, each after its label. A link stays whole.
+/// The lines of the texts that are not empty, each after its label. Links and queries stay whole.
 pub(crate) fn labelled(
     details: Vec<(&str, String)>,
     paint: TextStyler,
@@ -26,7 +26,8 @@ pub(crate) fn labelled(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     for (label, text) in details.into_iter().filter(|(_, text)| !text.is_empty()) {
-        let (text, columns) = (shown(&text), columns.filter(|_| label != "link"));
+        let text = shown(&text);
+        let columns = columns.filter(|_| !["link", "query"].contains(&label));
         let width = |all: usize| all.saturating_sub(LABEL_COLUMNS).max(LABEL_COLUMNS);
         let parts = columns.map_or_else(|| vec![text.clone()], |all| wrapped(&text, width(all)));
         for (at, part) in parts.iter().enumerate() {

@@ -96,7 +96,7 @@ try {
     const user = hand();
     await openOverview(page);
     const card = incident(page, "legacy-auth");
-    await user.click(card.getByRole("link", { name: "Example requests" }));
+    await user.click(card.getByRole("link", { name: "Slow requests" }));
     await user.click(page.getByRole("table", { name: "Journeys" }).getByRole("link").first());
     const first = page
       .getByRole("region", { name: "Where the time went" })

@@ -25,6 +25,13 @@ pub trait JourneySource {
         visit: &mut JourneyVisitor<'_>,
     ) -> Result<Coverage, SqlError>;
 
+    /// Passes each seed that has an own time to `visit`, with that time in nanoseconds.
+    fn own_times(
+        &self,
+        seeds: &Seeds,
+        visit: &mut dyn FnMut(RecordId, i64) -> Result<(), SqlError>,
+    ) -> Result<Coverage, SqlError>;
+
     /// At least the records whose journey contains one of the seeds; none if it is expensive to
     /// find them.
     fn reaching(&self, seeds: &Seeds) -> Result<Option<(RecordSet, Coverage)>, SqlError>;

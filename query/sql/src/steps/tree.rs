@@ -172,6 +172,8 @@ pub enum Expression {
     Total(Box<Expression>),
     /// The self time of a span in its journey.
     SelfTime,
+    /// The time of a request in one service, or of a call, without what it has called.
+    OwnTime,
     /// The number of spans that a sampled span stands for.
     SampleWeight,
     /// A value of other records.
@@ -453,8 +455,8 @@ impl Step {
 
     /// Whether one of its values is a relation or a total.
     pub fn needs_other_rows(&self) -> bool {
-        use Expression::{Related, SelfTime, Total};
-        self.has_value(|value| matches!(value, Related(_) | SelfTime | Total(_)))
+        use Expression::{OwnTime, Related, SelfTime, Total};
+        self.has_value(|value| matches!(value, Related(_) | SelfTime | OwnTime | Total(_)))
     }
 
     /// Whether one of its values, at any depth, passes a test.
@@ -593,6 +595,7 @@ impl Expression {
             | Expression::Stored(_)
             | Expression::Column(_)
             | Expression::SelfTime
+            | Expression::OwnTime
             | Expression::SampleWeight => {}
         }
     }

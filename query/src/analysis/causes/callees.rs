@@ -1,5 +1,5 @@
-//! Completes requests by what other requests show: the message of a consumer, and the service
-//! behind a call that nobody has answered.
+//! Completes requests by what other requests show: the service behind a call that nobody has
+//! answered.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -32,7 +32,6 @@ enum Way {
 struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
 
 pub(super) fn complete(requests: &mut [Request]) {
-    add_linked_messages(requests);
     let answers = Answers::of(requests);
     for request in requests {
         let mut unanswered = answers.of_proxies(request);
@@ -61,22 +60,6 @@ pub(super) fn services_of_hosts(
         Some((call.target, *service))
     };
     endpoints.filter_map(service_of).collect()
-}
-
-/// Gives each consumer that only links to its producer the message that it has received.
-fn add_linked_messages(requests: &mut [Request]) {
-    let visits = requests.iter().flat_map(|request| &request.visits);
-    let calls = visits.flat_map(|visit| &visit.outside_calls);
-    let messages: HashMap<_, Call, ahash::RandomState> =
-        calls.filter_map(|call| Some((call.message?, *call))).collect();
-    for visit in requests.iter_mut().flat_map(|request| &mut request.visits) {
-        if let Some(call) = visit.link.and_then(|id| messages.get(&id))
-            && visit.call.is_none()
-        {
-            let gap_ns = visit.record.1.since(call.record.1).saturating_sub(call.duration_ns);
-            visit.call = Some(Call { gap_ns: gap_ns.max(0), ..*call });
-        }
-    }
 }
 
 impl Answers {

@@ -9,6 +9,7 @@ use super::names::Name;
 use super::request::Request;
 use super::rise::{Floor, Marks, Trials, among};
 use super::rows::{CallKey, Measure, Series, Table, percentile, worst_of_requests};
+use super::shown::ShownRows;
 use super::timeline::{Comparison, Point, Timeline};
 
 const MILLISECOND_NS: i64 = 1_000_000;
@@ -30,7 +31,7 @@ const FLOORS: [(Level, Floor); 5] = [
     (Level::Far(3), FAR),
     (Level::Far(9), FAR),
 ];
-const FAR: Floor = Floor { must_last: true, ..Floor::of(0.002, 0.001) };
+const FAR: Floor = Floor { must_last: true, ..Floor::RARE };
 /// More calls count if they add a quarter to their visit, and this much.
 const LONGER_NS: f64 = 10e6;
 /// Users feel a delay of this share of the usual duration of its request.
@@ -136,14 +137,21 @@ pub(super) fn findings(
     let test = |group: &[&Tested<'_>]| {
         best_of(comparisons, |comparison| {
             let of_level = |floor| test(timeline, comparison, group, floor, all.len());
-            // A nearer level counts if it has clearly more requests, and is about as certain.
+            // A nearer level counts if it is about as certain, and has clearly more requests or the
+            // limit of the far one lies among the delays.
             let is_wider = |near: &Finding, far: &Finding| {
                 let squares = |it: &Finding| {
                     it.rise.hurt.iter().map(|it| timeline.weight(it).powi(2)).sum::<f64>()
                 };
                 let by_chance = 2.0 * (squares(near) - squares(far)).max(0.0).sqrt();
-                near.added() > (1.1 * far.added()).max(far.added() + by_chance)
-                    && near.rise.evidence > 0.8 * far.rise.evidence
+                let is_cut =
+                    matches!(far.symptom, Symptom::Slow { limit, now, .. } if limit > now / 2);
+                let least = if is_cut {
+                    far.added()
+                } else {
+                    (1.1 * far.added()).max(far.added() + by_chance)
+                };
+                near.added() > least && near.rise.evidence > 0.8 * far.rise.evidence
             };
             let found = FLOORS.into_iter().rev().filter_map(of_level);
             found.reduce(|far, near| if is_wider(&near, &far) { near } else { far })
@@ -190,7 +198,8 @@ fn test(
         }
         marks.extend(bad.iter().map(|it| Point { value: usual.lost_ns(timeline, it), ..*it }));
     }
-    let (Tested { series, .. }, usual, mut values) = main?;
+    let (tested, usual, mut values) = main?;
+    let series = tested.series;
     let marks = worst_of_requests(marks);
     let mut lost = Vec::from_iter(among(&marks, &comparison.judged).iter().map(|it| it.value));
     // Many more calls also load their callee, however fast they are.
@@ -207,8 +216,18 @@ fn test(
     let now = percentile(&mut values, 0.5);
     let severity = share.sqrt().min(SEVERITY_MAX);
     let rise = marks.rise(comparison, floor.among(all_series, FEW_SERIES), severity)?;
-    let symptom = Symptom::Slow { measure: series.measure, level, usual: usual.median, now };
-    let finding = Finding::of((series.service, series.operation), symptom, &marks, rise, severity);
+    let symptom = Symptom::Slow {
+        measure: series.measure,
+        level,
+        limit: usual.limit(level),
+        usual: usual.median,
+        now,
+    };
+    let mut finding =
+        Finding::of((series.service, series.operation), symptom, &marks, rise, severity);
+    let bad = bad_rows((tested, usual));
+    finding.shown =
+        ShownRows::of(&Marks::new(timeline, &bad, Trials::Of(tested.points)), &finding.rise);
     let is_planned = matches!(series.measure, Measure::Calls | Measure::Waits);
     let is_new_step =
         usual.is_count && level == Level::Shifted && !is_known_step(timeline, &finding);

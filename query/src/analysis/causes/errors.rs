@@ -10,7 +10,6 @@ use super::request::{Failure, FailureKind};
 use super::rise::{Floor, Marks, Rise, Trials, add_point, among};
 use super::timeline::{Comparison, Point, REQUESTS_MIN, Timeline};
 
-const ERRORS: Floor = Floor::of(0.002, 0.001);
 /// Clients cause some responses of 4xx at any time.
 const REJECTIONS: Floor = Floor::of(0.1, 0.02);
 /// A record may be lost now and then.
@@ -179,7 +178,7 @@ impl Tester<'_> {
             (Mark::Unanswered, _) => UNANSWERED,
             (Mark::Failure { is_harmless: true, .. }, _) => REJECTIONS,
             (_, Scope::LogsWithoutIds) => LOGS_WITHOUT_IDS,
-            _ => ERRORS,
+            _ => Floor::RARE,
         };
         let of_trials = Marks::new(timeline, points, Trials::Of(trials));
         let in_time = Marks::new(timeline, points, Trials::Time);

@@ -1,11 +1,13 @@
 //! Defines what the tests of the series find, and who is blamed for it.
 
 use indexmap::IndexMap;
+use needle_storage::model::UnixNanos;
 
 use super::names::Name;
 use super::request::{Failure, FailureKind, Step};
 use super::rise::{Marks, Rise, among};
 use super::rows::{CallKey, Measure};
+use super::shown::{Party, ShownRows};
 use super::timeline::{Comparison, Point, Timeline};
 
 /// So many requests without the symptom are enough to compare fields.
@@ -28,23 +30,25 @@ pub(crate) struct Finding {
     pub(crate) spared: Vec<Point>,
     /// Those of the baseline.
     pub(crate) earlier: Vec<Point>,
+    pub(crate) shown: ShownRows,
     pub(crate) blame: Blame,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Symptom {
-    /// A measure is far above its usual values. Both are medians. The value of a hurt point is its
+    /// A measure is above a limit. `usual` and `now` are medians. The value of a hurt point is its
     /// lost time.
-    Slow { measure: Measure, level: Level, usual: i64, now: i64 },
+    Slow { measure: Measure, level: Level, limit: i64, usual: i64, now: i64 },
     /// Without a statement, different errors have risen together.
     Errors { kind: FailureKind, statement: Option<Name> },
     /// Calls to the service leave no record in it.
     Unanswered,
-    /// Visits lack a step that they always had. It may be a `callee`, which they may still call, or
-    /// the call to one.
-    MissingStep { step: Step, callee: Name, after_callee: Name, is_unanswered: bool },
-    /// The service has sent nothing for so long, or only records that do not match the query.
-    Silent { for_ns: i64, has_other_records: bool },
+    /// Visits lack a step that they always had `beside` another one. It may be a `callee`, which
+    /// they may still call, or the call to one.
+    MissingStep { step: Step, beside: Step, callee: Name, after_callee: Name, is_unanswered: bool },
+    /// The service has sent nothing for so long after its `last` record, or only records that do
+    /// not match the query.
+    Silent { last: UnixNanos, for_ns: i64, has_other_records: bool },
     /// The service gets so many times its usual requests.
     Surge { factor: f64 },
 }
@@ -126,6 +130,7 @@ impl Finding {
             is_rare: false,
             spared: Vec::new(),
             earlier: Vec::new(),
+            shown: ShownRows::default(),
             blame: Blame::inferred(Culprit::Service(service)),
         }
     }
@@ -151,7 +156,50 @@ impl Finding {
             spared = earlier.clone();
         }
         let score = rise.evidence * severity;
-        Finding { operation, spared, earlier, ..Finding::new(service, symptom, rise, score) }
+        let shown = ShownRows::of(marks, &rise);
+        Finding { operation, spared, earlier, shown, ..Finding::new(service, symptom, rise, score) }
+    }
+
+    /// Whether its rows are the ways of calls between two services.
+    pub(crate) fn is_on_the_way(&self) -> bool {
+        matches!(
+            self.symptom,
+            Symptom::Slow { measure: Measure::Gap(_), .. }
+                | Symptom::Errors { kind: FailureKind::OfCaller, .. }
+                | Symptom::Unanswered
+        )
+    }
+
+    /// Shows only the rows of its culprit, if that is a caller, a zone, a machine or a customer.
+    pub(super) fn show_culprit(&mut self, timeline: &Timeline) {
+        let party = match self.blame.culprit {
+            _ if self.blame.load.is_some() => return,
+            Culprit::Service(name) if name != self.service && self.failure(timeline).is_some() => {
+                Party::Caller(name)
+            }
+            Culprit::Zone(name) => Party::Zone(name),
+            Culprit::Machine(name) => Party::Machine(name),
+            Culprit::Customer(name) => Party::Customer(name),
+            _ => return,
+        };
+        let is_on_the_way = self.is_on_the_way();
+        self.shown.narrow(timeline, party, is_on_the_way);
+    }
+
+    /// Its error at a point.
+    pub(crate) fn failure_at<'t>(
+        &self,
+        timeline: &'t Timeline,
+        point: &Point,
+    ) -> Option<&'t Failure> {
+        let Symptom::Errors { kind, statement } = self.symptom else { return None };
+        let is_it =
+            |it: &&Failure| it.kind == kind && statement.is_none_or(|own| it.statement == own);
+        timeline.failures(point).iter().find(is_it)
+    }
+
+    pub(crate) fn is_silence(&self) -> bool {
+        matches!(self.symptom, Symptom::Silent { .. })
     }
 
     /// What it has measured, if it is a delay.
@@ -161,10 +209,7 @@ impl Finding {
 
     /// Its error in the last hurt request that has it.
     pub(crate) fn failure<'t>(&self, timeline: &'t Timeline) -> Option<&'t Failure> {
-        let Symptom::Errors { kind, statement } = self.symptom else { return None };
-        let is_it =
-            |it: &&Failure| it.kind == kind && statement.is_none_or(|own| it.statement == own);
-        self.rise.hurt.iter().rev().find_map(|point| timeline.failures(point).iter().find(is_it))
+        self.rise.hurt.iter().rev().find_map(|point| self.failure_at(timeline, point))
     }
 
     /// The call for which its hurt visits wait most, compared with the earlier ones.

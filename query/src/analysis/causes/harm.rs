@@ -41,7 +41,7 @@ pub(super) fn of(timeline: &Timeline, findings: &[Finding]) -> (BTreeMap<u32, Hu
         }
     }
     let of_requests = all.values().map(|it| it.harm * timeline.weight(&it.point)).sum::<f64>();
-    let silences = findings.iter().filter(|it| matches!(it.symptom, Symptom::Silent { .. }));
+    let silences = findings.iter().filter(|it| it.is_silence());
     let missing = silences.map(|silence| silence.rise.during.marks).fold(0.0, f64::max);
     (all, of_requests.max(UNNOTICED * missing))
 }

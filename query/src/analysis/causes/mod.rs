@@ -2,8 +2,8 @@
 //!
 //! 1. [`rows`] cuts the requests into pieces, and puts like pieces into series.
 //! 2. [`delays`], [`errors`], [`steps`] and [`traffic`] find the series that have become worse.
-//! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, and [`load`] whether
-//!    more requests do.
+//! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, [`parties`] whether a
+//!    zone or a customer joins several findings, and [`load`] whether more requests explain them.
 //! 4. [`incidents`] joins findings by their [`relations`], and ranks the faults by their [`harm`].
 
 mod blame;
@@ -16,22 +16,27 @@ mod incidents;
 mod labels;
 mod load;
 mod names;
+mod parties;
 mod relations;
 mod request;
 mod rise;
 mod rows;
+mod shown;
 mod steps;
 mod timeline;
 mod traffic;
 
 pub(crate) use finding::{Blame, Culprit, Finding, Symptom};
+pub(crate) use harm::Hurt;
 pub(crate) use incidents::Incident;
 pub(crate) use names::{Name, Names};
 pub(crate) use request::{
-    Failure, FailureKind, Process, RecordKey, Request, RequestNode, Step, Visit, visits,
+    Call, Failure, FailureKind, FailureSign, Process, RecordKey, Request, RequestNode, Step, Visit,
+    visits,
 };
 pub(crate) use rise::Share;
 pub(crate) use rows::{CallKey, Measure};
+pub(crate) use shown::{Ends, Party};
 pub(crate) use timeline::{Comparison, Periods, Point, REQUESTS_MIN, Timeline};
 
 /// The incidents, the most harmful first. `confirm` may drop or change a silence.
@@ -50,7 +55,9 @@ pub(crate) fn incidents<E>(
     }
     findings.sort_by(|one, other| other.score.total_cmp(&one.score));
     blame::assign(timeline, &table, &mut findings);
+    parties::assign(timeline, &mut findings);
     steps::blame(&mut findings);
     load::assign(timeline, &table, &mut findings);
+    findings.iter_mut().for_each(|finding| finding.show_culprit(timeline));
     Ok(incidents::of(timeline, findings))
 }

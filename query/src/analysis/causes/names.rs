@@ -1,5 +1,7 @@
 //! Numbers the texts that many requests have in common, and names the statement that wrote a log.
 
+use std::collections::HashSet;
+
 use indexmap::IndexSet;
 use needle_storage::{is_masked, mask, operation_of, readable, split};
 
@@ -28,12 +30,18 @@ impl Name {
 #[derive(Debug)]
 pub(crate) struct Names {
     texts: IndexSet<Box<str>, ahash::RandomState>,
+    /// The keys of attributes, with the values that they had.
+    values: HashSet<(&'static str, Name), ahash::RandomState>,
     template: String,
 }
 
 impl Default for Names {
     fn default() -> Names {
-        Names { texts: IndexSet::from_iter(["".into()]), template: String::new() }
+        Names {
+            texts: IndexSet::from_iter(["".into()]),
+            values: HashSet::default(),
+            template: String::new(),
+        }
     }
 }
 
@@ -45,6 +53,17 @@ impl Names {
 
     pub(crate) fn text(&self, name: Name) -> &str {
         &self.texts[name.0 as usize]
+    }
+
+    /// Numbers the value of an attribute, and notes that the key had it.
+    pub(crate) fn value_of(&mut self, key: &'static str, text: &str) -> Name {
+        let name = self.of(text);
+        self.values.insert((key, name));
+        name
+    }
+
+    pub(crate) fn is_value_of(&self, key: &'static str, name: Name) -> bool {
+        self.values.contains(&(key, name))
     }
 
     /// The name of a target. It also numbers the first word, which is the product.

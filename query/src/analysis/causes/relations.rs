@@ -9,6 +9,7 @@ use needle_storage::model::UnixNanos;
 
 use super::finding::{Culprit, Finding, Symptom};
 use super::names::Name;
+use super::request::{Failure, FailureKind};
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
 
@@ -22,6 +23,8 @@ const FILLING_SHARE: f64 = 0.25;
 const SILENT_TOGETHER_MIN: usize = 3;
 /// A rare error in fewer requests is a part of any incident of its time.
 const RARE_APART_MIN: usize = 3;
+/// What errors say about a call.
+const CALL_WORDS: [&str; 5] = ["conn", "upstream", "unavailable", "request", "call"];
 
 pub(super) struct Relations<'a> {
     timeline: &'a Timeline,
@@ -115,12 +118,35 @@ impl<'a> Relations<'a> {
             _ if !has_ids(finding) => {
                 is_together
                     && is_error(finding)
-                    && (has_ids(origin)
-                        || is_error(origin) && origin.rise.began < finding.rise.began)
+                    && match has_ids(origin) {
+                        true => self.may_depend_on(finding, origin),
+                        false => is_error(origin) && origin.rise.began < finding.rise.began,
+                    }
             }
             _ if !self.waits(finding) => false,
             _ => origin.blame.load.is_some() || is_together && self.shares_delay(finding, origin),
         }
+    }
+
+    /// Whether errors without ids may be due to an origin. Anybody may use a target or a zone. Of a
+    /// service they need a sign: they name it or a call, or their service is in its requests.
+    fn may_depend_on(&self, finding: &Finding, origin: &Finding) -> bool {
+        let Culprit::Service(culprit) = origin.blame.culprit else { return true };
+        let timeline = self.timeline;
+        let is_of_call = |failure: &Failure| {
+            let text = timeline.names.text(failure.statement).to_lowercase();
+            failure.is_overload
+                || failure.code.is_some()
+                || CALL_WORDS.iter().any(|word| text.contains(word))
+                || text.contains(&timeline.names.text(culprit).to_lowercase())
+        };
+        let mut visits = origin.spared.iter().flat_map(|point| &timeline.request(point).visits);
+        finding.failure(timeline).is_some_and(is_of_call)
+            || visits.any(|it| it.service == finding.service)
+    }
+
+    fn are_many_silent(&self) -> bool {
+        self.findings.iter().filter(|it| it.is_silence()).count() >= SILENT_TOGETHER_MIN
     }
 
     fn began(&self, finding: &Finding) -> UnixNanos {
@@ -225,10 +251,8 @@ impl<'a> Relations<'a> {
                     let called = callee.spared.iter().filter(is_called).count();
                     called as f64 >= EXPLAINED_SHARE * callee.spared.len() as f64
                 };
-                let is_silence = |it: &&Finding| matches!(it.symptom, Symptom::Silent { .. });
-                let silences = self.findings.iter().filter(is_silence).count();
                 calls(origin, silence)
-                    || silences >= SILENT_TOGETHER_MIN && other < at && !calls(silence, origin)
+                    || self.are_many_silent() && other < at && !calls(silence, origin)
             }
             Symptom::Errors { statement, .. } => {
                 let name = timeline.names.text(silence.service);
@@ -262,6 +286,9 @@ impl<'a> Relations<'a> {
         let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
         match (one.symptom, two.symptom) {
             _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
+            _ if one.is_silence() != two.is_silence() && self.are_many_silent() => {
+                self.begin_together(one, two)
+            }
             _ if !is_of_service || is_process(one) && is_process(two) => true,
             _ if self.waits(one) && self.waits(two) => true,
             (
@@ -278,7 +305,16 @@ impl<'a> Relations<'a> {
                     || self.share_operation(one, two) && self.begin_together(one, two)
             }
             (Symptom::Errors { .. }, Symptom::Slow { .. })
-            | (Symptom::Slow { .. }, Symptom::Errors { .. }) => self.share_operation(one, two),
+            | (Symptom::Slow { .. }, Symptom::Errors { .. }) => {
+                // A slow service may turn requests away. Its other errors are a fault of their own.
+                let failure = one.failure(self.timeline).or(two.failure(self.timeline));
+                let is_turned_away = |it: &Failure| {
+                    it.kind == FailureKind::OfCaller || it.code.is_some_and(|code| code > 500)
+                };
+                let is_release = one.blame.version.is_some() && two.blame.version.is_some();
+                self.share_operation(one, two)
+                    && (is_release || failure.is_some_and(is_turned_away))
+            }
             _ => true,
         }
     }

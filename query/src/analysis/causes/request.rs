@@ -36,8 +36,8 @@ pub(crate) struct RequestNode {
     pub(crate) statement: Name,
     /// Whether another instrumentation has recorded it too.
     pub(crate) is_duplicate: bool,
-    /// The id of a producer span, or the one that a consumer span links to.
-    pub(crate) message: Option<SpanId>,
+    /// The span that a consumer span links to.
+    pub(crate) link: Option<SpanId>,
     /// What the status of its span or its response says.
     pub(crate) failure: Option<Failure>,
     /// The time and the step of each log.
@@ -59,6 +59,7 @@ pub(crate) struct Process {
 pub(crate) struct Failure {
     pub(crate) statement: Name,
     pub(crate) kind: FailureKind,
+    pub(crate) sign: FailureSign,
     /// The status of its HTTP response.
     pub(crate) code: Option<u16>,
     /// Whether it says that something took too long, or had no capacity left.
@@ -84,6 +85,16 @@ pub(crate) enum FailureKind {
     OfCaller,
 }
 
+/// The part of a record that shows a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FailureSign {
+    SpanStatus,
+    Level,
+    Exception,
+    /// The status of an HTTP response.
+    Code(u16),
+}
+
 /// A request, or a log without ids.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Request {
@@ -105,6 +116,8 @@ pub(crate) struct Request {
     pub(crate) is_arriving: bool,
     /// Callers come before their callees.
     pub(crate) visits: Vec<Visit>,
+    /// Ascending, and at least one.
+    pub(crate) records: Vec<RecordId>,
 }
 
 impl Request {
@@ -168,15 +181,15 @@ pub(crate) struct Visit {
 }
 
 /// A span in which a service waits for another one, or sends it a message.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Call {
+    /// The caller.
+    pub(crate) service: Name,
     /// Its label.
     pub(crate) name: Name,
     pub(crate) target: Name,
     pub(crate) target_kind: Option<TargetKind>,
     pub(crate) statement: Name,
-    /// The id of the span of a message.
-    pub(crate) message: Option<SpanId>,
     pub(crate) is_answered: bool,
     pub(crate) record: RecordKey,
     pub(crate) is_match: bool,
@@ -305,11 +318,11 @@ fn is_transport(node: &RequestNode, call: &RequestNode) -> bool {
 
 fn call_of(node: &RequestNode, is_answered: bool) -> Call {
     Call {
+        service: node.service,
         name: node.step,
         target: node.target,
         target_kind: node.target_kind,
         statement: node.statement,
-        message: node.message,
         is_answered,
         record: node.record,
         is_match: node.is_match,
@@ -359,7 +372,7 @@ impl Visit {
             service,
             operation: name,
             process,
-            link: node.message.filter(|_| node.kind == SpanKind::CONSUMER),
+            link: node.link,
             record,
             is_span,
             is_match,

@@ -33,8 +33,6 @@ const PART_BORDERS: usize = 32;
 /// A share must grow by this factor, or else by `LARGE_RISE`.
 const FACTOR_MIN: f64 = 3.0;
 const LARGE_RISE: f64 = 0.3;
-/// So many hurt requests are felt in a range of any size.
-const MANY_REQUESTS: f64 = 100.0;
 /// If the requests per second fall to this share, a sampler may have dropped the good ones. Then
 /// the marks per second must rise too: by this factor, and with this evidence.
 const FALLEN_RATE: f64 = 0.7;
@@ -77,6 +75,8 @@ pub(crate) struct Floor {
     pub(crate) rise: f64,
     /// The same over the whole range, unless many requests are hurt.
     pub(crate) rise_in_range: f64,
+    /// So many hurt requests are felt in a range of any size.
+    pub(crate) many: f64,
     /// Whether a short burst is no trouble.
     pub(crate) must_last: bool,
     pub(crate) evidence: f64,
@@ -85,8 +85,18 @@ pub(crate) struct Floor {
 }
 
 impl Floor {
+    /// For what is bad also in few requests: a failure, or a long delay.
+    pub(crate) const RARE: Floor = Floor { many: 30.0, ..Floor::of(0.002, 0.001) };
+
     pub(crate) const fn of(rise: f64, rise_in_range: f64) -> Floor {
-        Floor { rise, rise_in_range, must_last: false, evidence: EVIDENCE_MIN, of_many: 0.0 }
+        Floor {
+            rise,
+            rise_in_range,
+            many: 100.0,
+            must_last: false,
+            evidence: EVIDENCE_MIN,
+            of_many: 0.0,
+        }
     }
 
     /// The floor for one of some series. The least evidence allows for `few` of them.
@@ -207,7 +217,7 @@ pub(crate) fn unit_of<'p>(timeline: &Timeline, points: impl Iterator<Item = &'p 
 
 /// The requests with a mark, among those that could have it.
 pub(crate) struct Marks<'a> {
-    timeline: &'a Timeline,
+    pub(crate) timeline: &'a Timeline,
     pub(crate) marks: &'a [Point],
     pub(crate) trials: Trials<'a>,
     /// The marks and the trials. Most series have too few marks to need them.
@@ -330,7 +340,7 @@ impl<'a> Marks<'a> {
             let during = self.share(&part);
             let (rise, of_all) = (during.value() - usual.value(), during.trials / all);
             let is_large = during.value() >= FACTOR_MIN * usual.value() || rise >= LARGE_RISE;
-            let is_many = rise * during.trials >= MANY_REQUESTS;
+            let is_many = rise * during.trials >= floor.many;
             let is_clear = rise >= floor.rise && during.value() >= CLEAR_FACTOR * usual.value();
             let is_felt =
                 (rise >= rise_min || is_clear) && (is_many || rise * of_all >= floor.rise_in_range);

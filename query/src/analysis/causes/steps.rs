@@ -182,8 +182,13 @@ impl Visits<'_> {
                 && answers
                     .iter()
                     .any(|(_, call)| example.outside_calls.iter().any(|it| it.name == *call));
-            let symptom =
-                Symptom::MissingStep { step: missing, callee, after_callee, is_unanswered };
+            let symptom = Symptom::MissingStep {
+                step: missing,
+                beside: step,
+                callee,
+                after_callee,
+                is_unanswered,
+            };
             Some(Finding::of(key, symptom, &marks, rise, 1.0))
         };
         let found = broken.iter().take(TESTED_RULES).filter_map(test_rule);

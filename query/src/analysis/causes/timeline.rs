@@ -13,6 +13,8 @@ use super::request::{Call, Failure, Request, Visit};
 pub(crate) const REQUESTS_MIN: u32 = 10;
 /// A baseline takes in older periods until it has this many requests, or twice those of the range.
 const BASELINE_REQUESTS: u32 = 1_000;
+/// The access lines of a route are a series of their own from this number on.
+const ROUTE_LINES_MIN: usize = 50;
 
 /// The times that were read.
 #[derive(Clone, Debug)]
@@ -73,6 +75,7 @@ impl Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
         callees::complete(&mut requests);
+        pool_rare_routes(&mut requests);
         let sums = requests.iter().scan(0.0, |sum, request| {
             *sum += f64::from(request.weight);
             Some(*sum)
@@ -96,6 +99,12 @@ impl Timeline {
 
     pub(crate) fn request(&self, point: &Point) -> &Request {
         &self.requests[point.request as usize]
+    }
+
+    /// Whether only some requests of the time range were read.
+    pub(crate) fn is_sampled(&self) -> bool {
+        let range = self.within(&self.periods.range);
+        self.weight_of(&range).round() > range.len() as f64
     }
 
     pub(crate) fn weight(&self, point: &Point) -> f64 {
@@ -226,4 +235,14 @@ impl Timeline {
         };
         0..served.iter().find(is_beyond).copied().unwrap_or(0)
     }
+}
+
+/// Takes the operation from access lines without ids if it is rare. A path may have a name in it.
+fn pool_rare_routes(requests: &mut [Request]) {
+    let mut by_route: HashMap<_, Vec<&mut Visit>, ahash::RandomState> = HashMap::default();
+    for line in requests.iter_mut().filter(|it| !it.has_id()).flat_map(|it| &mut it.visits) {
+        by_route.entry((line.service, line.operation)).or_default().push(line);
+    }
+    let rare = by_route.into_values().filter(|lines| lines.len() < ROUTE_LINES_MIN);
+    rare.flatten().for_each(|line| line.operation = Name::NONE);
 }

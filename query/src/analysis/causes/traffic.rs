@@ -8,6 +8,7 @@ use needle_storage::model::UnixNanos;
 use super::finding::{Finding, Symptom};
 use super::names::Name;
 use super::rise::{Rise, Share, add_point, among};
+use super::shown::ShownRows;
 use super::timeline::{Comparison, Point, Timeline};
 
 /// Exporters send in batches, and retry for some time.
@@ -82,8 +83,11 @@ fn silence(timeline: &Timeline, service: Name, points: &[Point]) -> Option<Findi
         baseline: points[0].request..points[last].request + 1,
         ..Rise::default()
     };
-    let symptom =
-        Symptom::Silent { for_ns: times[last + 1].since(times[last]), has_other_records: false };
+    let symptom = Symptom::Silent {
+        last: times[last],
+        for_ns: times[last + 1].since(times[last]),
+        has_other_records: false,
+    };
     let score =
         evidence.min(rate * read(times[last].max(range.start), times[last + 1]) as f64 * 2.0);
     Some(Finding { spared: before.to_vec(), ..Finding::new(service, symptom, rise, score) })
@@ -116,8 +120,10 @@ fn surge(
     let limit = SURGE_FACTOR * busy + EARLIER_REQUESTS_MIN;
     // A part of a sample may have a few heavy requests by chance.
     let is_high = |part: &[Point]| count(part) >= limit && part.len() >= SURGE_READ_MIN;
-    let high: Vec<&[Point]> =
-        parts_of(&comparison.judged).into_iter().filter(|it| is_high(it)).collect();
+    let mut high = parts_of(&comparison.judged);
+    let is_surge = high.iter().any(|part| is_high(part));
+    // A steady surge near the limit is below it in some parts.
+    high.retain(|part| is_surge && count(part) >= busy.midpoint(limit));
     let (hurt, usual) = (high.concat(), counts.iter().sum::<usize>() as f64 / counts.len() as f64);
     let (first, last) = (*hurt.first()?, *hurt.last()?);
     let factor = count(&hurt) as f64 / high.len() as f64 / usual;
@@ -135,5 +141,7 @@ fn surge(
     let spared = among(points, &rise.baseline).to_vec();
     // More requests hurt nobody by themselves.
     let score = rise.evidence / 4.0;
-    Some(Finding { spared, ..Finding::new(service, Symptom::Surge { factor }, rise, score) })
+    let bad = among(points, &(first.request..last.request + 1)).to_vec();
+    let shown = ShownRows { bad, ..ShownRows::default() };
+    Some(Finding { spared, shown, ..Finding::new(service, Symptom::Surge { factor }, rise, score) })
 }

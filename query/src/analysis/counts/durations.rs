@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
-use needle_storage::model::{RecordsView, Signal, UnixNanos, column};
+use needle_storage::model::{RecordsView, Signal, SpanKind, UnixNanos, column};
 use needle_storage::predicate::{Comparison, DurationReader, Field, Predicate};
 use needle_storage::{ColumnScan, ReadError, operation_of};
 
@@ -28,6 +28,9 @@ const SERIES_MAX: usize = 2_000;
 /// A slow request takes twice the usual p90, and this much longer than the median.
 const ABOVE_MEDIAN_NS: i64 = 25_000_000;
 const FACTOR_MIN: f64 = 2.5;
+/// The durations of one list differ by less than this factor, so that the many short delays of one
+/// fault hide no few long ones of another.
+const BAND_FACTOR: i64 = 6;
 
 type Histogram = [u32; CLASSES];
 
@@ -105,41 +108,54 @@ pub(super) fn list(
     }
     let mut by_service: BTreeMap<&str, Vec<&Limit>> = BTreeMap::new();
     limits.iter().for_each(|limit| by_service.entry(&limit.key.0).or_default().push(limit));
-    let of_service = |(service, limits): (&&str, &Vec<&Limit>)| {
+    let mut lists = Lists::default();
+    let mut add = |view: &RecordsView<'_>, rows: &[u32]| {
+        let durations = DurationReader::new(view);
+        let is_served = |row: &usize| {
+            view.signal == Signal::Logs
+                || matches!(view.kind(*row), Some(SpanKind::SERVER | SpanKind::CONSUMER))
+        };
+        for row in rows.iter().map(|row| *row as usize).filter(is_served) {
+            let service = view.service(row);
+            let operation = operation_of(view.name(row).unwrap_or_default());
+            let mut own = by_service.get(service).into_iter().flatten();
+            let limit = own.find(|it| it.key.1.as_deref().is_none_or(|own| own == operation));
+            let Some((limit, duration_ns)) = limit.zip(durations.get(row)) else { continue };
+            if let Some(band) = (duration_ns / limit.duration_ns.max(1)).checked_ilog(BAND_FACTOR) {
+                let group = format!("{band} {}", limit.key.1.as_deref().unwrap_or_default());
+                lists.add(service, &group, [Occurrence::of(view, row)].into_iter());
+            }
+        }
+    };
+    // The outliers of a shard answer a test of some services and one duration.
+    let mut scans: BTreeMap<(bool, i64), BTreeSet<String>> = BTreeMap::new();
+    for (service, limits) in &by_service {
         let least_ns = limits.iter().map(|limit| limit.duration_ns).min().unwrap_or(0);
-        let signal = limits[0].signal;
-        Predicate::And(vec![
-            if signal == Signal::Spans { served_spans(false) } else { Predicate::Signal(signal) },
-            of_services(&BTreeSet::from([(*service).to_owned()])),
+        scans
+            .entry((limits[0].signal == Signal::Spans, least_ns))
+            .or_default()
+            .insert((*service).to_owned());
+    }
+    let columns = [&COLUMNS[..], &[column::NAME, column::KIND]].concat();
+    for ((are_spans, least_ns), services) in scans {
+        let slow = Predicate::And(vec![
+            counter.predicate.clone(),
+            Predicate::Signal(if are_spans { Signal::Spans } else { Signal::Logs }),
+            of_services(&services),
             Predicate::compare(
                 Field::Duration,
                 Comparison::GreaterOrEqual,
                 &format!("{least_ns}ns"),
             ),
-        ])
-    };
-    let slow = Predicate::Or(by_service.iter().map(of_service).collect());
-    let columns = [&COLUMNS[..], &[column::NAME]].concat();
-    let mut lists = Lists::default();
-    counter.read_from(from, &mut |reader, predicate| {
-        let predicate = Predicate::And(vec![predicate.clone(), slow.clone()]);
-        reader.scan(&predicate, &columns, Some(&HAS_DURATION), &mut |view, rows| {
-            let durations = DurationReader::new(view);
-            for row in rows.iter().map(|row| *row as usize) {
-                let service = view.service(row);
-                let operation = operation_of(view.name(row).unwrap_or_default());
-                let mut own = by_service.get(service).into_iter().flatten();
-                let limit = own.find(|it| it.key.1.as_deref().is_none_or(|own| own == operation));
-                if let Some(limit) = limit.filter(|it| durations.get(row) >= Some(it.duration_ns)) {
-                    let group = limit.key.1.as_deref().unwrap_or_default();
-                    lists.add(service, group, [Occurrence::of(view, row)].into_iter());
-                }
-            }
-        })
-    })?;
-    let risen = lists.into_sorted().filter_map(|(service, name, records)| {
+        ]);
+        counter.read_from(from, &mut |reader, _| {
+            reader.scan(&slow, &columns, Some(&HAS_DURATION), &mut add)
+        })?;
+    }
+    let risen = lists.into_sorted().filter_map(|(service, group, records)| {
         let risen = Risen::of(counter.periods, &service, records, from).ok()?;
-        Some(Risen { name: Some(name).filter(|name| !name.is_empty()), ..risen })
+        let name = group.split_once(' ').map(|(_, name)| name.to_owned());
+        Some(Risen { name: name.filter(|name| !name.is_empty()), ..risen })
     });
     Ok(risen.collect())
 }

@@ -14,7 +14,7 @@ use needle_storage::model::{RecordId, RecordsView, Signal, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{Coverage, ReadError};
 
-use super::causes::Periods;
+use super::causes::{Periods, Share};
 use crate::journey::bulk::BulkReader;
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, COLUMNS, Occurrence};
@@ -32,6 +32,12 @@ const GROUPS_MAX: usize = 50_000;
 /// may differ, it needs the second factor.
 const EVIDENCE_MIN: f64 = 8.0;
 const FACTORS_MIN: [f64; 2] = [2.0, 3.0];
+/// A shorter stretch counts as this long, because one request may have many errors at once.
+const LENGTH_MIN_NS: i64 = 1_000_000_000;
+/// To compare two rates, each time of this length counts as a trial.
+const TRIAL_NS: f64 = 100.0;
+/// In the order of the lists, a usual record counts as so many others.
+const USUAL_WEIGHT: f64 = 100.0;
 
 /// What the counts say.
 #[derive(Default)]
@@ -244,14 +250,12 @@ impl<R: BulkReader> Counter<'_, R> {
     }
 }
 
-/// Gives each request to one list, and drops the lists that have not risen without it. That with
-/// the fewest usual records comes first, so that a rare fault keeps its own requests.
+/// Gives each request to one list, and drops the lists that have not risen without it. A short list
+/// with few usual records comes first, so that a rare fault keeps its own requests.
 fn apart(mut lists: Vec<Risen>, from: UnixNanos) -> Vec<Risen> {
-    lists.sort_by(|one, other| {
-        one.usual_rate
-            .total_cmp(&other.usual_rate)
-            .then(one.records.len().cmp(&other.records.len()))
-    });
+    let size =
+        |list: &Risen| USUAL_WEIGHT * list.usual_in(&list.window) + list.records.len() as f64;
+    lists.sort_by(|one, other| size(one).total_cmp(&size(other)));
     let mut taken: HashSet<u64, ahash::RandomState> = HashSet::default();
     let mut kept = Vec::new();
     for mut list in lists {
@@ -262,7 +266,7 @@ fn apart(mut lists: Vec<Risen>, from: UnixNanos) -> Vec<Risen> {
                 && record.request.is_none_or(|it| !taken.contains(&it) && own.insert(it))
         });
         let left = within(&list.records, &list.window).len() as f64;
-        let expected = list.usual_rate * list.window.end.since(list.window.start) as f64;
+        let expected = list.usual_in(&list.window);
         if left == before as f64 || left > expected + 3.0 * expected.sqrt() {
             taken.extend(own);
             kept.push(list);
@@ -300,12 +304,19 @@ impl Risen {
         from: UnixNanos,
     ) -> Result<Risen, Vec<Occurrence>> {
         let judged = within(&records, &periods.range);
-        let test = |(at, baseline): (usize, Range<UnixNanos>)| {
-            let usual = within(&records, &baseline).len() as f64 + 0.5;
-            let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
-            let (window, evidence) = busiest(judged, rate, FACTORS_MIN[at.min(1)])?;
-            (evidence >= EVIDENCE_MIN).then_some((window, evidence, baseline.start, rate))
-        };
+        let test =
+            |(at, baseline): (usize, Range<UnixNanos>)| {
+                let usual = within(&records, &baseline).len() as f64 + 0.5;
+                let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
+                let (window, evidence) = busiest(judged, rate, FACTORS_MIN[at.min(1)])?;
+                // A short baseline may lack the records by chance.
+                let [before, during] = [&baseline, &window].map(|time| Share {
+                    marks: within(&records, time).len() as f64,
+                    trials: time.end.since(time.start).max(LENGTH_MIN_NS) as f64 / TRIAL_NS,
+                });
+                (evidence >= EVIDENCE_MIN && before.evidence_of(during) >= EVIDENCE_MIN)
+                    .then_some((window, evidence, baseline.start, rate))
+            };
         let all = baselines(periods).into_iter().enumerate().filter(|(_, it)| it.start >= from);
         // A baseline that has the trouble too shows only a part of it.
         let best = all
@@ -323,6 +334,18 @@ impl Risen {
             baseline_start,
             usual_rate,
         })
+    }
+
+    /// How many of its records a time usually has.
+    fn usual_in(&self, time: &Range<UnixNanos>) -> f64 {
+        self.usual_rate * time.end.since(time.start) as f64
+    }
+
+    /// Whether both have most of their time in common.
+    pub(super) fn is_simultaneous(&self, other: &Risen) -> bool {
+        let [one, other] = [&self.window, &other.window];
+        let shared_ns = one.end.min(other.end).since(one.start.max(other.start));
+        shared_ns > one.end.max(other.end).since(one.start.min(other.start)) / 2
     }
 
     fn new_errors(periods: &Periods, service: String, records: Vec<Occurrence>) -> Risen {
@@ -343,8 +366,6 @@ impl Risen {
 /// The stretch in which some records are most clearly above a rate per nanosecond, and the
 /// logarithm of its likelihood ratio (Kulldorff, "A spatial scan statistic", 1997).
 fn busiest(records: &[Occurrence], rate: f64, factor_min: f64) -> Option<(Range<UnixNanos>, f64)> {
-    /// A shorter stretch counts as this long, because one request may have many errors at once.
-    const LENGTH_MIN_NS: i64 = 1_000_000_000;
     let of_factor = |factor: f64| {
         let mut best = (0.0, 0..0);
         let mut sum = 0.0;

@@ -22,6 +22,11 @@ const NEAR_PART: usize = 4;
 const EARLIER_PART: usize = 12;
 /// So many requests are read that follow each other, because they share pages.
 const RUN: usize = 3;
+/// A stretch has at most so many strata. A new one begins where the rate changes by this factor.
+const PARTS_MAX: i64 = 8;
+const STEADY_FACTOR: usize = 5;
+/// Counts may differ by so many records by chance.
+const FEW_RECORDS: usize = 10;
 
 /// A request of a stratum.
 pub(in crate::analysis) struct Member {
@@ -60,11 +65,15 @@ impl Strata {
                 (window.clone(), most),
                 (window.end..range.end, near),
             ] {
-                strata.add(
-                    number,
-                    within(records, &stretch),
-                    if is_whole(range) { 0 } else { picks },
-                );
+                let all = within(records, &stretch).len().max(1);
+                for part in steady_parts(records, &stretch) {
+                    let own = within(records, &part);
+                    // A part with few of the records may have a fault of its own.
+                    let has_risen = own.len() > 2 * list.usual_in(&part) as usize + FEW_RECORDS;
+                    let least = if has_risen { PICKS_OF_LIST.start } else { 1 };
+                    let picks = (picks * own.len() / all).max(least);
+                    strata.add(number, own, if is_whole(range) { 0 } else { picks });
+                }
             }
             for (at, period) in periods.others.iter().enumerate() {
                 let records = within(records, period);
@@ -99,6 +108,18 @@ impl Strata {
             self.picks.push((record.id, record.time));
         }
     }
+}
+
+/// Divides a stretch where the rate of some records changes.
+fn steady_parts(records: &[Occurrence], stretch: &Range<UnixNanos>) -> Vec<Range<UnixNanos>> {
+    let step_ns = stretch.end.since(stretch.start) / PARTS_MAX + 1;
+    let border = |at: i64| stretch.start.saturating_add_signed(at * step_ns).min(stretch.end);
+    let steps = Vec::from_iter((0..PARTS_MAX).map(|at| border(at)..border(at + 1)));
+    let is_steady = |one: &Range<UnixNanos>, next: &Range<UnixNanos>| {
+        let [one, next] = [one, next].map(|time| within(records, time).len() + FEW_RECORDS);
+        one.max(next) < STEADY_FACTOR * one.min(next)
+    };
+    steps.chunk_by(is_steady).map(|run| run[0].start..run[run.len() - 1].end).collect()
 }
 
 #[cfg(test)]

@@ -152,7 +152,11 @@ fn only(case: &Case, kind: CulpritKind, name: &str) -> Cause {
     let culprit = cause.culprit.as_ref().unwrap();
     assert_eq!((culprit.kind, culprit.name.as_str()), (kind, name), "{cause:#?}");
     assert!(cause.summary.contains(name), "{}", cause.summary);
-    assert!(cause.evidence.iter().all(|it| it.count > Some(0)), "{cause:#?}");
+    let is_silence = |text: &str| text.contains("sent nothing");
+    assert!(
+        cause.evidence.iter().all(|it| (it.count == Some(0)) == is_silence(&it.summary)),
+        "{cause:#?}"
+    );
     cause.clone()
 }
 
@@ -170,6 +174,7 @@ fn a_slow_database_is_one_cause_for_all_its_users() {
     let mut services = affected(&cause);
     services.sort_unstable();
     assert_eq!((services, &cause.alternative), (vec!["cart", "stock", "web"], &None));
+    assert_eq!(cause.evidence[0].count, Some(3 * cause.requests), "{}", cause.query);
     assert!(cause.confidence > 0.9 && cause.lost_ns > 0, "{cause:#?}");
 }
 
@@ -212,17 +217,56 @@ fn a_callee_is_blamed_unless_it_serves_another_caller_well() {
 #[test]
 fn a_zone_is_blamed_for_the_calls_that_reach_or_leave_it() {
     let case = flooded(0, |hop| hop.way_ms += if hop.zones.contains(&1) { 200 } else { 0 });
-    assert_eq!(only(&case, CulpritKind::Zone, "z1").kind, CauseKind::Network);
+    let cause = only(&case, CulpritKind::Zone, "z1");
+    assert_eq!(cause.kind, CauseKind::Network);
+    let is_within = |text: &str| text.contains("100 %") && text.contains("in the zone z1");
+    assert!(cause.evidence.iter().all(|it| is_within(&it.summary)), "{cause:#?}");
 }
 
 #[test]
 fn a_customer_is_blamed_for_its_own_requests_and_for_its_flood() {
-    only(&slow(|hop| hop.customer == 3), CulpritKind::Customer, "c3");
+    let cause = only(&slow(|hop| hop.customer == 3), CulpritKind::Customer, "c3");
+    assert!(cause.evidence.iter().all(|it| it.requests == Some(cause.requests)), "{cause:#?}");
     let flood = flooded(2, |hop| hop.own_ms += if hop.callee == DATABASE { 400 } else { 0 });
-    assert_eq!(
-        only(&flood, CulpritKind::Customer, "c0").alternative.unwrap().culprit.name,
-        DATABASE
-    );
+    let cause = only(&flood, CulpritKind::Customer, "c0");
+    assert!(cause.query.starts_with("service:web customer.id:c0 timestamp>="), "{}", cause.query);
+    assert_eq!(cause.alternative.unwrap().culprit.name, DATABASE);
+}
+
+#[test]
+fn a_zone_is_blamed_if_only_some_of_its_services_are_slow() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(36, |spans| {
+        let service = spans.requests % 6;
+        let zone = format!("z{}", random.below(3));
+        let end_ms = if spans.minute > 90.0 && service < 2 && zone == "z1" { 900 } else { 20 };
+        spans.add(None, (&format!("s{service}"), "GET /", SpanKind::SERVER), [0, end_ms], false);
+        spans.set_resource(&[("cloud.availability_zone", &zone)]);
+    });
+    only(&case, CulpritKind::Zone, "z1");
+}
+
+#[test]
+fn errors_and_delays_in_different_requests_of_one_operation_are_two_causes() {
+    let case = Spans::of(12, |spans| {
+        let fate = if spans.minute > 90.0 { spans.requests % 3 } else { 0 };
+        let end_ms = if fate == 1 { 900 } else { 20 };
+        spans.add(None, ("cms", "GET /", SpanKind::SERVER), [0, end_ms], fate == 2);
+    });
+    assert_eq!(named(&case.why()), [("cms", CauseKind::Errors), ("cms", CauseKind::Slow)]);
+}
+
+#[test]
+fn a_later_silence_of_all_services_hides_no_incident() {
+    let case = Spans::of(12, |spans| {
+        let service = ["a", "b", "c"][spans.requests as usize % 3];
+        let has_failed = service == "b" && spans.minute > 90.0;
+        if spans.minute < 110.0 {
+            spans.add(None, (service, "GET /", SpanKind::SERVER), [0, 20], has_failed);
+        }
+    });
+    let kinds = Vec::from_iter(case.why().causes.iter().map(|cause| cause.kind));
+    assert_eq!(kinds, [CauseKind::Errors, CauseKind::Changed]);
 }
 
 /// One service with three routes. From minute 90 on, `fail` gives the error of a request.

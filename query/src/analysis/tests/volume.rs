@@ -94,3 +94,21 @@ fn usual_errors_and_delays_stay_quiet() {
     });
     assert_eq!(case.ask(second_hour(), BUDGET).verdict, Verdict::Quiet);
 }
+
+#[test]
+fn a_rare_delay_is_found_beside_a_large_one_of_the_same_operation() {
+    let mut random = Random::of(1, 0);
+    let mut hit = 0;
+    let case = Spans::of(400, |spans| {
+        let is_hit = (70.0..95.0).contains(&spans.minute) && random.happens(0.005);
+        hit += u64::from(is_hit);
+        let called_ms = if (100.0..115.0).contains(&spans.minute) { 1_500 } else { 10 };
+        let end_ms = called_ms + if is_hit { 2_000 } else { 10 };
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, end_ms], false);
+        spans.add(root, ("web", "GET", SpanKind::CLIENT), [1, called_ms], false);
+        spans.set_attributes(&[("server.address", "maps.example")]);
+    });
+    let causes = case.ask(second_hour(), 10 * BUDGET).causes;
+    let found = Vec::from_iter(causes.iter().map(|it| (it.service.as_str(), it.requests)));
+    assert_eq!(found, [("maps.example", 6_000), ("web", hit)], "{causes:#?}");
+}

@@ -343,6 +343,7 @@ fn relations_follow_the_tree_and_fields() {
         | where journey(name:bank name:cart) | count() => 0
         | where -journey(*) | count() => 4
         name:web | fields descendant(* | sum(duration)), self_time(), journey(* | last(name)) => 8s 3s 'bank'
+        name:(web OR pay) | fields name, own_time() => 'pay' 4s; 'web' 3s
         name:bank | set x = ancestor(* | p50(duration) / count()) | fields x => 3.75s
         placed | where -same(order, paid) | fields timestamp => @26; @21
         paid | set w = timestamp - same(order, placed | min(timestamp)) | p50(w) => 5s

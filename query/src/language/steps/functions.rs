@@ -54,6 +54,11 @@ impl<'a> StepParser<'a> {
                 self.count_relations(1, position)?;
                 Expression::SelfTime
             }
+            FunctionKind::OwnTime => {
+                self.depends_on_records("own_time", position)?;
+                self.count_relations(1, position)?;
+                Expression::OwnTime
+            }
             FunctionKind::SampleWeight => {
                 self.expect_records("sample_weight", position)?;
                 Expression::SampleWeight

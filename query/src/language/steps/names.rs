@@ -101,6 +101,7 @@ pub(crate) enum FunctionKind {
     Replace,
     Total,
     SelfTime,
+    OwnTime,
     SampleWeight,
     ErrorGroup,
     StreamLabels,
@@ -109,7 +110,7 @@ pub(crate) enum FunctionKind {
     First(Within),
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 32] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 33] = {
     use FunctionKind::*;
     use Within::{Events, Links};
     [
@@ -131,6 +132,7 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 32] = {
         entry("subnet(ip, 24)", Plain(Function::Subnet, 2, 2), "the network of an address"),
         entry("total(count)", Total, "the sum over all rows"),
         entry("self_time()", SelfTime, "the time of a span in which no child ran"),
+        entry("own_time()", OwnTime, "the time of a request in a service, without its calls"),
         entry("sample_weight()", SampleWeight, "how many spans a sampled span stands for"),
         entry("error_group()", ErrorGroup, "the type and stack of an error, or its pattern"),
         entry("type(code)", Plain(Function::Type, 1, 1), "text, number, bool, list or object"),

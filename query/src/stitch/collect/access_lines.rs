@@ -35,7 +35,10 @@ pub(crate) fn failed() -> Predicate {
 
 /// The records with a status of 4xx or 5xx.
 pub(crate) fn refused() -> Predicate {
-    Predicate::And(vec![status(Comparison::GreaterOrEqual, 400), status(Comparison::Less, 600)])
+    // The outliers of a shard answer a test of a single key.
+    let test = FieldTest::Compare(Comparison::GreaterOrEqual, Literal::of("400"));
+    let is_high = Predicate::Or(STATUS.keys().map(|key| on([key], test.clone())).collect());
+    Predicate::And(vec![is_high, status(Comparison::Less, 600)])
 }
 
 fn status(comparison: Comparison, code: i64) -> Predicate {

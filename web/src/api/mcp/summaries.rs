@@ -72,6 +72,7 @@ fn write_cause(text: &mut Text, cause: &Cause) {
         text.line(&format!("  evidence: {}", evidence.summary));
         text.line(&format!("    query: {}", evidence.query));
         evidence.count.iter().for_each(|count| text.line(&format!("    records: {count}")));
+        evidence.requests.iter().for_each(|count| text.line(&format!("    requests: {count}")));
         if !evidence.journeys.is_empty() {
             text.line(&format!("    journeys: {}", evidence.journeys.join(" ")));
         }

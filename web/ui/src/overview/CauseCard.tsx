@@ -39,11 +39,13 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   };
   const tz = search.tz ? { tz: search.tz } : {};
   // The records of a silence lie before it.
-  const first = cause.requests > 0 ? cause.began : cause.baseline_start;
+  const began = cause.requests > 0 ? cause.began : cause.baseline_start;
+  // The query has its own bounds, and a relation may need the records before them.
+  const first = Date.parse(began) < Date.parse(answer.start) ? began : answer.start;
   const during = {
     ...tz,
     from: minute(first, Math.floor),
-    to: minute(cause.ended ?? answer.end, Math.ceil),
+    to: minute(answer.end, Math.ceil),
   };
   // The comparison needs the time before the cause.
   const isEarlier = Date.parse(cause.baseline_start) < Date.parse(answer.start);
@@ -98,9 +100,7 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
           search={{ ...during, q: cause.query, ...(isSlow ? { sort: "slowest" } : {}) }}
           className="button"
         >
-          {cause.query.startsWith("id:")
-            ? "Example requests"
-            : RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}
+          {RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}
         </Link>
       </div>
     </article>
@@ -139,13 +139,14 @@ interface DetailsProps {
 function Details({ cause, range }: DetailsProps) {
   const { affected, alternative, confidence, culprit, fields, evidence } = cause;
   const [first, ...others] = evidence;
-  const records = ({ query, count }: Cause["evidence"][number]) => (
+  const records = ({ query, count, requests }: Cause["evidence"][number]) => (
     <Link
       to="/explore"
       search={{ ...range, q: query, view: "records" }}
       className="link whitespace-nowrap underline"
     >
       {count === null ? "Records" : counted(count, "record")}
+      {requests !== null && requests !== count && ` in ${counted(requests, "request")}`}
     </Link>
   );
   return (
@@ -163,7 +164,10 @@ function Details({ cause, range }: DetailsProps) {
       {first && (
         <div>
           <dt>Evidence</dt>
-          <dd>{records(first)}</dd>
+          <dd>
+            {!cause.summary.includes(first.summary) && `${visibleText(first.summary)} `}
+            {records(first)}
+          </dd>
         </div>
       )}
       {alternative && (

@@ -18,8 +18,9 @@ use crate::steps::tree::{
     AggregateFunction, Condition, Expression, Function, Related, StoredField,
 };
 
-/// The key of the self time among the values of relations.
+/// The keys of the self time and of the own time among the values of relations.
 pub(super) const SELF_TIME: usize = 0;
+pub(super) const OWN_TIME: usize = 1;
 
 /// The key of a relation among them.
 pub(super) fn address(related: &Related) -> usize {
@@ -46,6 +47,7 @@ impl Planner<'_> {
             }
             Expression::Total(value) => self.total(plan, value)?,
             Expression::SelfTime => Value::of(plan.related[&SELF_TIME].clone(), Kind::Duration),
+            Expression::OwnTime => Value::of(plan.related[&OWN_TIME].clone(), Kind::Duration),
             Expression::SampleWeight => {
                 let state = plan.read(TableColumn::Record(RecordColumn::TraceState));
                 Value::of(Operation::SampleWeight.of(vec![state]), Kind::Int)

@@ -11,7 +11,7 @@ use needle_storage::model::{Number, RecordId, Scalar};
 use needle_storage::predicate::{Predicate, RecordSet};
 use needle_storage::{RecordColumn, TableColumn};
 
-use super::expression::{SELF_TIME, address};
+use super::expression::{OWN_TIME, SELF_TIME, address};
 use super::kinship::{Kin, Matches, Traces};
 use super::plan::{Plan, TimeRange};
 use super::planner::{Planned, Planner};
@@ -38,9 +38,10 @@ pub(super) fn stored_part(related: &Related) -> Option<Predicate> {
 }
 
 impl Planner<'_> {
-    /// Computes the relations and self times in some parts of a step.
+    /// Computes the relations, self times and own times in some parts of a step.
     pub(super) fn relate<'t>(&self, plan: &mut Plan, parts: &Parts<'t, '_>) -> Planned<()> {
         let (mut relations, mut needs_self_time) = (Vec::<&Related>::new(), false);
+        let mut needs_own_time = false;
         parts(&mut |part| match part {
             Part::Value(Expression::Related(related)) => {
                 if relations.iter().all(|known| address(known) != address(related)) {
@@ -50,6 +51,7 @@ impl Planner<'_> {
             }
             other => {
                 needs_self_time |= matches!(other, Part::Value(Expression::SelfTime));
+                needs_own_time |= matches!(other, Part::Value(Expression::OwnTime));
                 true
             }
         });
@@ -69,6 +71,22 @@ impl Planner<'_> {
         if !of_journeys.is_empty() || needs_self_time {
             self.relate_in_journeys(plan, &of_journeys, needs_self_time)?;
         }
+        if needs_own_time && !plan.related.contains_key(&OWN_TIME) {
+            self.add_own_times(plan)?;
+        }
+        Ok(())
+    }
+
+    fn add_own_times(&self, plan: &mut Plan) -> Planned<()> {
+        let mut values = self.related_values(Scalar::Null);
+        let seeds = self.seeds(plan)?;
+        let coverage = self.inputs.journeys.own_times(&seeds, &mut |record_id, nanos| {
+            add(&mut values, record_id, Scalar::Duration(Number::Int(nanos)))
+        })?;
+        self.inputs.source.note(coverage);
+        let record_id = plan.record_id();
+        let value = looked_up(plan, values, record_id);
+        plan.related.insert(OWN_TIME, value);
         Ok(())
     }
 

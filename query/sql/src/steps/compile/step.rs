@@ -147,7 +147,9 @@ impl Planner<'_> {
             false => condition.conjuncts(),
         };
         let (related, plain): (Vec<_>, Vec<_>) = parts.into_iter().partition(|part| {
-            contains(part, |value| matches!(value, Expression::Related(_) | Expression::SelfTime))
+            contains(part, |value| {
+                matches!(value, Expression::Related(_) | Expression::SelfTime | Expression::OwnTime)
+            })
         });
         let mut tested = Vec::new();
         for part in plain {

@@ -1,0 +1,54 @@
+//! Writes a query for each finding, and counts its records.
+//!
+//! 1. [`symptoms`] and [`culprits`] make a [`draft`]: the records with the symptom, and conditions
+//!    that may select them.
+//! 2. [`matches`] reads the stored records, and keeps the conditions that are true and needed.
+//! 3. [`counter`] adds the time and, if these still find other requests, the relations.
+
+mod conditions;
+mod counter;
+mod culprits;
+mod draft;
+mod matches;
+mod symptoms;
+
+use needle_storage::Coverage;
+
+use super::causes::{Finding, Incident};
+use crate::error::QueryError;
+use crate::journey::bulk::BulkReader;
+pub(super) use counter::{Counted, EvidenceCounter};
+
+/// So many findings of an incident get a query.
+const FINDINGS_MAX: usize = 8;
+
+/// One piece of evidence.
+pub(super) struct Piece<'i> {
+    /// None if it is about the culprit as a whole.
+    pub(super) finding: Option<&'i Finding>,
+    pub(super) counted: Counted,
+    /// For a silence, the query for the records that have stopped.
+    pub(super) earlier_records: Option<String>,
+}
+
+/// The evidence of an incident, the strongest first. It has at least one piece.
+pub(super) fn pieces<'i>(
+    counter: &EvidenceCounter<'_, impl BulkReader>,
+    incident: &'i Incident,
+    coverage: &mut Coverage,
+) -> Result<Vec<Piece<'i>>, QueryError> {
+    let timeline = counter.timeline;
+    let mut pieces = Vec::new();
+    if let Some(draft) = culprits::draft(timeline, incident) {
+        let counted = counter.count(&draft, coverage)?;
+        pieces.push(Piece { finding: None, counted, earlier_records: None });
+    }
+    for finding in incident.findings.iter().take(FINDINGS_MAX) {
+        let mut draft = symptoms::draft(timeline, finding);
+        let counted = counter.count(&draft, coverage)?;
+        draft.symptom = None;
+        let earlier_records = finding.is_silence().then(|| counter.uncounted(&draft).query);
+        pieces.push(Piece { finding: Some(finding), counted, earlier_records });
+    }
+    Ok(pieces)
+}
