@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
-.PHONY: cluster bench bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
+.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -107,6 +107,9 @@ else
 		--records $(RECORDS) --spans $(SPANS) --seed $(SEED) --data "$(DATA)" \
 		--base "$$(realpath "$(BASE)")" $(if $(PROGRAM),--program "$$(realpath "$(PROGRAM)")")
 endif
+
+bench-causes: ## cost of `why` on known faults among 4.4 million records, and among TIMES=10 as many
+	@$(CARGO) bench --bench figures -- --seed $(SEED) --causes --times $(TIMES)
 
 bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests and statements, slow stores, a million shards, 100 million ids; ONLY=text
 	@ID_INDEX_KEYS=100000000 $(CARGO) test --release -p needle-storage --lib -- --ignored --nocapture closed::$(ONLY)

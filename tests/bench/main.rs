@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod baseline;
+mod causes;
 mod comparison;
 mod crash;
 mod flood;
@@ -51,6 +52,9 @@ const TAILED_RECORDS_MAX: usize = 200_000;
 
 /// More lines would not change their cost.
 const TEXT_LINES_MAX: usize = 300_000;
+
+/// With far fewer records, the rare faults would hurt too few requests.
+const CAUSES_RECORDS: usize = 4_400_000;
 
 /// With this number, one percent are ten measurements.
 const QUIET_TIMES: usize = 1_000;
@@ -105,7 +109,10 @@ struct Arguments {
     /// Measure only the queries that read all records.
     #[arg(long)]
     pages: bool,
-    /// These queries are also measured with so many times the records; 1 leaves that out.
+    /// Measure only the root causes of known faults.
+    #[arg(long)]
+    causes: bool,
+    /// Both of these are also measured with so many times the records; 1 leaves that out.
     #[arg(long, default_value_t = 10)]
     times: usize,
     /// Only write the requests with the logs into this folder, for `peers/main.py`.
@@ -138,6 +145,7 @@ fn main() -> ExitCode {
         _ if arguments.teams => teams(&arguments, core),
         _ if arguments.grafana => grafana(&arguments, core),
         _ if arguments.pages => pages(&arguments, core),
+        _ if arguments.causes => causes(&arguments, core),
         _ if arguments.flood => flood(&arguments, core),
         Some(spans) => journeys(&arguments, spans, core),
         None if arguments.shards.is_empty() => figures(&arguments, core),
@@ -227,6 +235,16 @@ fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
         let (logs, spans) = (times * arguments.records, times * spans);
         let table = pages::measure(arguments.seed, (logs, spans), core);
         println!("{logs} logs and {spans} spans, the first call after a start.\n\n{table}");
+        table.wrong().to_vec()
+    };
+    BTreeSet::from([1, arguments.times]).into_iter().flat_map(measure).collect()
+}
+
+fn causes(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let measure = |times: usize| {
+        let records = times * CAUSES_RECORDS;
+        let table = causes::measure(arguments.seed, records, core);
+        println!("{records} records. The floor is one aggregation of the spans.\n\n{table}");
         table.wrong().to_vec()
     };
     BTreeSet::from([1, arguments.times]).into_iter().flat_map(measure).collect()

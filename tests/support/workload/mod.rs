@@ -9,6 +9,7 @@ mod batches;
 pub mod bodies;
 mod giant;
 mod ids;
+pub mod incidents;
 mod interleave;
 mod logs;
 mod services;
