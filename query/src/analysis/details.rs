@@ -14,6 +14,7 @@ use needle_storage::model::{
 };
 
 use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
+use super::error_text;
 use crate::journey::first_error;
 
 pub(super) const COLUMNS: [&str; 11] = [
@@ -219,13 +220,19 @@ impl<'v, 'a> DetailReader<'v, 'a> {
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
         let mut failure = |kind, sign, text: Option<&str>| {
-            let lower = text.unwrap_or_default().to_lowercase();
+            let log = (sign == FailureSign::Level).then(|| view.record(row));
+            let reason = log.as_ref().and_then(error_text::reason);
+            let texts = || text.into_iter().chain(reason);
+            let lower = Vec::from_iter(texts()).join(" ").to_lowercase();
+            let statements = Vec::from_iter(texts().map(|text| names.statement(text)));
+            let statement = Vec::from_iter(statements.iter().map(|it| names.text(*it))).join(" ");
+            let host = texts().filter(|_| log.is_some()).find_map(error_text::host);
             let of_code =
                 code.filter(|_| kind != FailureKind::Logged).map(|code| format!("HTTP {code}"));
             Failure {
-                statement: text
-                    .map_or(Name::NONE, |text| names.statement(text))
-                    .or(names.of(&of_code.unwrap_or_default())),
+                statement: names.of(&statement).or(names.of(&of_code.unwrap_or_default())),
+                reason: reason.map_or(Name::NONE, |reason| names.statement(reason)),
+                host: names.of(host.unwrap_or_default()),
                 kind,
                 sign,
                 code,

@@ -23,6 +23,7 @@ mod causes;
 mod counts;
 mod describe;
 mod details;
+mod error_text;
 mod evidence;
 mod fields;
 mod messages;

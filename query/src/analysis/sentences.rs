@@ -8,6 +8,7 @@ use needle_storage::short_message;
 use super::causes::{
     Blame, Culprit, FailureKind, Finding, Incident, Measure, Name, Party, Step, Symptom, Timeline,
 };
+use super::error_text;
 use crate::journey::first_error;
 use crate::output::human_duration::human_duration;
 use crate::response::CauseKind;
@@ -170,7 +171,9 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             let code =
                 statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
             let message = code.or_else(|| {
-                Some(quoted(&short_message(example?.common(), &first_error::text(example?)?)))
+                let message = short_message(example?.common(), &first_error::text(example?)?);
+                let reason = error_text::reason(example?).map(|reason| format!(": {reason}"));
+                Some(quoted(&(message + &reason.unwrap_or_default())))
             });
             let lead = if statement.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 
 use super::names::{Name, Names};
-use super::request::{Call, Failure, FailureKind, Request, Visit};
+use super::request::{Failure, FailureKind, Request, Visit};
 use crate::response::TargetKind;
 
 /// A call has a usual callee if this service has answered so many, and nearly all answered ones.
@@ -15,6 +15,9 @@ const UPSTREAM_CODES: RangeInclusive<u16> = 502..=504;
 
 /// The endings of private names in Kubernetes, Consul and the clouds.
 const INTERNAL_DOMAINS: [&str; 4] = [".svc", ".local", ".internal", ".consul"];
+
+/// The service behind each of some targets and hosts.
+pub(super) type Hosts = HashMap<Name, Name, ahash::RandomState>;
 
 /// How a service makes a call.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -31,35 +34,53 @@ enum Way {
 #[derive(Default)]
 struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
 
-pub(super) fn complete(requests: &mut [Request]) {
+pub(super) fn complete(requests: &mut [Request], hosts: &Hosts) {
     let answers = Answers::of(requests);
     for request in requests {
-        let mut unanswered = answers.of_proxies(request);
+        let mut unanswered = named_in_logs(request, hosts);
+        unanswered.extend(answers.of_proxies(request));
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
     }
 }
 
 /// The endpoints whose host begins with the name of a service, as `stock.shop.svc:8080` does.
-pub(super) fn services_of_hosts(
-    names: &Names,
-    requests: &[Request],
-) -> HashMap<Name, Name, ahash::RandomState> {
+pub(super) fn services_of_hosts(names: &Names, requests: &[Request]) -> Hosts {
     let visits = || requests.iter().flat_map(|request| &request.visits);
     let services: HashSet<Name, ahash::RandomState> = visits().map(|visit| visit.service).collect();
     let services: HashMap<&str, Name> =
         services.into_iter().map(|it| (names.text(it), it)).collect();
     let calls = visits().flat_map(|visit| &visit.outside_calls);
     let endpoints = calls.filter(|call| call.target_kind == Some(TargetKind::Endpoint));
-    let service_of = |call: &Call| {
-        let host = names.text(call.target).split(':').next()?;
+    let service_of = |target: Name| {
+        let host = names.text(target).split(':').next()?;
         // `api.partner.example` is no service called `api`.
         let is_internal =
             !host.contains('.') || INTERNAL_DOMAINS.iter().any(|it| host.ends_with(it));
         let service = services.get(host.split('.').next()?).filter(|_| is_internal)?;
-        Some((call.target, *service))
+        Some((target, *service))
     };
-    endpoints.filter_map(service_of).collect()
+    let logged =
+        visits().flat_map(|visit| &visit.failures).map(|it| it.host).filter(|it| it.is_some());
+    endpoints.map(|call| call.target).chain(logged).filter_map(service_of).collect()
+}
+
+/// Gives the failure of a service that only logs to the service that its error names, if that one
+/// has recorded nothing.
+fn named_in_logs(request: &mut Request, hosts: &Hosts) -> Vec<Visit> {
+    let mut unanswered = Vec::new();
+    for at in 0..request.visits.len() {
+        let caller = &request.visits[at];
+        let mut failures = caller.failures.iter().filter(|_| !caller.is_span && request.has_id());
+        if let Some((failure, callee)) = failures.find_map(|it| Some((*it, *hosts.get(&it.host)?)))
+            && request.visits.iter().all(|visit| visit.service != callee)
+        {
+            let own = unanswered_visit(callee, at as u32, Some(failure));
+            unanswered.push(Visit { record: caller.record, ..own });
+            request.visits[at].failures.clear();
+        }
+    }
+    unanswered
 }
 
 impl Answers {

@@ -44,8 +44,15 @@ pub(crate) enum Symptom {
     /// Calls to the service leave no record in it.
     Unanswered,
     /// Visits lack a step that they always had `beside` another one. It may be a `callee`, which
-    /// they may still call, or the call to one.
-    MissingStep { step: Step, beside: Step, callee: Name, after_callee: Name, is_unanswered: bool },
+    /// they may still call, or the call or the message to one.
+    MissingStep {
+        step: Step,
+        beside: Step,
+        callee: Name,
+        after_callee: Name,
+        is_unanswered: bool,
+        is_message: bool,
+    },
     /// The service has sent nothing for so long after its `last` record, or only records that do
     /// not match the query.
     Silent { last: UnixNanos, for_ns: i64, has_other_records: bool },

@@ -4,6 +4,7 @@
 //! 2. [`delays`], [`errors`], [`steps`] and [`traffic`] find the series that have become worse.
 //! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, [`parties`] whether a
 //!    zone or a customer joins several findings, and [`load`] whether more requests explain them.
+//!    Services that only log name their callees as [`hosts`].
 //! 4. [`incidents`] joins findings by their [`relations`], and ranks the faults by their [`harm`].
 
 mod blame;
@@ -12,6 +13,7 @@ mod delays;
 mod errors;
 mod finding;
 mod harm;
+mod hosts;
 mod incidents;
 mod labels;
 mod load;
@@ -56,6 +58,7 @@ pub(crate) fn incidents<E>(
     findings.sort_by(|one, other| other.score.total_cmp(&one.score));
     blame::assign(timeline, &table, &mut findings);
     parties::assign(timeline, &mut findings);
+    hosts::assign(timeline, &mut findings);
     steps::blame(&mut findings);
     load::assign(timeline, &table, &mut findings);
     findings.iter_mut().for_each(|finding| finding.show_culprit(timeline));

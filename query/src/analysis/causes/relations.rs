@@ -254,6 +254,9 @@ impl<'a> Relations<'a> {
                 calls(origin, silence)
                     || self.are_many_silent() && other < at && !calls(silence, origin)
             }
+            Symptom::MissingStep { is_message, callee, .. } => {
+                is_message && (callee == silence.service || !callee.is_some())
+            }
             Symptom::Errors { statement, .. } => {
                 let name = timeline.names.text(silence.service);
                 let names_it = statement.is_some_and(|it| timeline.names.text(it).contains(name));

@@ -60,6 +60,10 @@ pub(crate) struct Failure {
     pub(crate) statement: Name,
     pub(crate) kind: FailureKind,
     pub(crate) sign: FailureSign,
+    /// The end of the statement, if a log has its error in an attribute.
+    pub(crate) reason: Name,
+    /// The host of the call that a log is about.
+    pub(crate) host: Name,
     /// The status of its HTTP response.
     pub(crate) code: Option<u16>,
     /// Whether it says that something took too long, or had no capacity left.
@@ -398,6 +402,9 @@ impl Visit {
         let calls = work.calls.iter().map(|(at, is_answered)| call_of(&nodes[*at], *is_answered));
         self.outside_calls = calls.filter(|call| call.is_message || !call.is_answered).collect();
 
+        // A status says less about an error than its log does.
+        let is_overload = self.failures.iter().any(|failure| failure.is_overload);
+        self.failures.iter_mut().for_each(|failure| failure.is_overload = is_overload);
         let of_caller = self.call.and_then(|call| call.failure);
         let is_status = |failure: &Failure| failure.kind != FailureKind::Logged;
         let waits = self.call.is_none_or(|call| !call.is_message);

@@ -90,14 +90,16 @@ pub(super) fn blame(findings: &mut [Finding]) {
         }
     }
     for finding in findings {
-        let Symptom::MissingStep { callee, after_callee, is_unanswered, .. } = finding.symptom
+        let Symptom::MissingStep { callee, after_callee, is_unanswered, is_message, .. } =
+            finding.symptom
         else {
             continue;
         };
         let before = after_callee.is_some().then_some(Culprit::Service(after_callee));
         let own = finding.blame.culprit;
         let (culprit, rival) = match before {
-            _ if callee.is_some() && (is_unanswered || gone.contains(&callee)) => {
+            // A sender does not notice that its consumer is gone.
+            _ if callee.is_some() && !is_message && (is_unanswered || gone.contains(&callee)) => {
                 (Culprit::Service(callee), None)
             }
             Some(before) if stops[&after_callee].len() > 1 => (before, Some(own)),
@@ -182,10 +184,16 @@ impl Visits<'_> {
                 && answers
                     .iter()
                     .any(|(_, call)| example.outside_calls.iter().any(|it| it.name == *call));
+            let earlier = among(&trials, &rise.baseline)
+                .iter()
+                .flat_map(|it| &timeline.visit(it).outside_calls);
+            let is_message =
+                earlier.filter(|call| call.is_message).any(|call| Step::Span(call.name) == missing);
             let symptom = Symptom::MissingStep {
                 step: missing,
                 beside: step,
                 callee,
+                is_message,
                 after_callee,
                 is_unanswered,
             };

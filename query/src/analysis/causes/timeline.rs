@@ -35,7 +35,7 @@ pub(crate) struct Timeline {
     /// The groups of errors that the times before the range have only once.
     pub(crate) single_errors: usize,
     /// The services that the hosts of some targets name.
-    hosts: HashMap<Name, Name, ahash::RandomState>,
+    hosts: callees::Hosts,
     /// For each request and for the end, the sum of the weights before it.
     weights: Vec<f64>,
     /// The numbers of those that are no background journeys.
@@ -74,7 +74,8 @@ impl Timeline {
     pub(crate) fn new(names: Names, mut requests: Vec<Request>, periods: Periods) -> Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
-        callees::complete(&mut requests);
+        let hosts = callees::services_of_hosts(&names, &requests);
+        callees::complete(&mut requests, &hosts);
         pool_rare_routes(&mut requests);
         let sums = requests.iter().scan(0.0, |sum, request| {
             *sum += f64::from(request.weight);
@@ -84,7 +85,6 @@ impl Timeline {
         let served = (0..).zip(&requests).filter(|(_, request)| !request.is_background);
         let served = served.map(|(number, _)| number).collect();
         let counted_from = UnixNanos::MAX;
-        let hosts = callees::services_of_hosts(&names, &requests);
         Timeline {
             names,
             requests,

@@ -32,7 +32,7 @@ const GROUPS_MAX: usize = 50_000;
 /// may differ, it needs the second factor.
 const EVIDENCE_MIN: f64 = 8.0;
 const FACTORS_MIN: [f64; 2] = [2.0, 3.0];
-/// A shorter stretch counts as this long, because one request may have many errors at once.
+/// A shorter stretch counts as this long, because one request may log many errors without ids.
 const LENGTH_MIN_NS: i64 = 1_000_000_000;
 /// To compare two rates, each time of this length counts as a trial.
 const TRIAL_NS: f64 = 100.0;
@@ -260,15 +260,13 @@ fn apart(mut lists: Vec<Risen>, from: UnixNanos) -> Vec<Risen> {
     let mut kept = Vec::new();
     for mut list in lists {
         let before = within(&list.records, &list.window).len();
-        let mut own = HashSet::<u64, ahash::RandomState>::default();
         list.records.retain(|record| {
-            record.time >= from
-                && record.request.is_none_or(|it| !taken.contains(&it) && own.insert(it))
+            record.time >= from && record.request.is_none_or(|it| !taken.contains(&it))
         });
         let left = within(&list.records, &list.window).len() as f64;
         let expected = list.usual_in(&list.window);
         if left == before as f64 || left > expected + 3.0 * expected.sqrt() {
-            taken.extend(own);
+            taken.extend(list.records.iter().filter_map(|record| record.request));
             kept.push(list);
         }
     }
@@ -300,9 +298,12 @@ impl Risen {
     fn of(
         periods: &Periods,
         service: &str,
-        records: Vec<Occurrence>,
+        mut records: Vec<Occurrence>,
         from: UnixNanos,
     ) -> Result<Risen, Vec<Occurrence>> {
+        // The records of one request come together, which would look like a burst.
+        let mut seen = HashSet::<u64, ahash::RandomState>::default();
+        records.retain(|record| record.request.is_none_or(|request| seen.insert(request)));
         let judged = within(&records, &periods.range);
         let test =
             |(at, baseline): (usize, Range<UnixNanos>)| {

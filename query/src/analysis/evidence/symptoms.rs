@@ -113,6 +113,10 @@ impl<'f> Writer<'f> {
     /// Offers the conditions for the first record of each visit.
     fn add_visit(&mut self, role: Role) {
         self.add_operation(role);
+        // Another log may come before the access line.
+        if self.finding.operation.is_some() && !self.has_spans() {
+            self.test(format!("node({})", named(LABEL, self.text(self.finding.operation))));
+        }
         let first = self.finding.shown.bad.first().filter(|_| !self.has_spans());
         if let Some(Step::Log(log)) = first.and_then(|it| self.timeline.visit(it).steps.get(1)) {
             self.draft.offer(Role::Series, [words(self.text(*log)).join(" ")]);
@@ -139,10 +143,16 @@ impl<'f> Writer<'f> {
         let failures =
             || finding.shown.bad.iter().filter_map(|it| failure_of(timeline, finding, it));
         self.draft.symptom = Some(any(failures().map(|it| failed(it.sign))));
-        let conditions = |failure: &Failure| {
-            let text = timeline.names.text(failure.statement);
+        // A word alone does not search the attributes of OTLP.
+        let searched = |failure: &Failure| match failure.reason {
+            Name::NONE => ("", timeline.names.text(failure.statement)),
+            reason => ("*:", timeline.names.text(reason)),
+        };
+        let conditions = |failure: &Failure| -> Vec<String> {
+            let (field, text) = searched(failure);
             let code = failure.code.filter(|code| text == format!("HTTP {code}"));
-            code.map_or_else(|| words(text), |code| vec![failed(FailureSign::Code(code))])
+            let words = || words(text).iter().map(|word| format!("{field}{word}")).collect();
+            code.map_or_else(words, |code| vec![failed(FailureSign::Code(code))])
         };
         let messages = Vec::from_iter(BTreeSet::from_iter(failures().map(conditions)));
         // A sample may lack some of the messages that have risen together.
@@ -152,8 +162,10 @@ impl<'f> Writer<'f> {
             _ if !are_known || !are_few => {}
             [one] => {
                 // The words are a phrase, unless a masked part stood between them.
-                let phrase =
-                    failures().next().map(|it| quoted_text(timeline.names.text(it.statement)));
+                let phrase = failures()
+                    .next()
+                    .map(searched)
+                    .map(|(field, text)| format!("{field}{}", quoted_text(text)));
                 self.draft.offer(Role::Message, phrase.filter(|_| one.len() > 1));
                 self.draft.offer(Role::Message, one.chunks(WORDS_TOGETHER).map(|it| it.join(" ")));
             }

@@ -269,6 +269,18 @@ fn a_later_silence_of_all_services_hides_no_incident() {
     assert_eq!(kinds, [CauseKind::Errors, CauseKind::Changed]);
 }
 
+#[test]
+fn a_consumer_is_not_blamed_for_messages_that_were_not_sent() {
+    let case = Spans::of(5, |spans| {
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, 20], false);
+        if spans.minute < 90.0 {
+            let sent = spans.add(root, ("web", "send", SpanKind::PRODUCER), [1, 2], false);
+            spans.add(sent, ("mail", "process", SpanKind::CONSUMER), [5, 9], false);
+        }
+    });
+    only(&case, CulpritKind::Service, "web");
+}
+
 /// One service with three routes. From minute 90 on, `fail` gives the error of a request.
 fn one_service(fail: impl Fn(&str, u128) -> Option<&'static str>) -> Case {
     Spans::of(12, |spans| {

@@ -1,0 +1,44 @@
+//! Tests services that only log: `edge` calls `stock` ten times a minute.
+
+use needle_storage::model::{CommonFields, Log, Record, Severity, Value};
+
+use super::Case;
+use crate::response::Cause;
+use crate::tests::test_shop::at_minute;
+
+/// The only cause, if each second request fails with an error from minute 90 on, before its call.
+/// One in ten always fails with the same message and another error.
+fn cause_of(error: &str) -> Cause {
+    let request = |number: u32| {
+        let log = |ms: i64, service: &str, error: Option<&str>| {
+            let common = CommonFields {
+                time: at_minute(f64::from(number) / 10.0).saturating_add_signed(ms * 1_000_000),
+                service: service.to_owned(),
+                request_ids: vec![format!("req-7f3a9c1e-{number}")],
+                attributes: Vec::from_iter(
+                    error.map(|it| ("error".into(), Value::String(it.into()))),
+                ),
+                ..CommonFields::default()
+            };
+            let severity = if error.is_some() { Severity::ERROR } else { Severity::INFO };
+            let body = Some(Value::String("request".to_owned()));
+            Record::Log(Log { common, severity, body, ..Log::default() })
+        };
+        let new = Some(error).filter(|_| number >= 900 && number % 2 == 1);
+        let error = new.or(number.is_multiple_of(10).then_some("cart is empty"));
+        let callee = error.is_none().then(|| log(5, "stock", None));
+        [log(0, "edge", None), log(9, "edge", error)].into_iter().chain(callee)
+    };
+    let causes = Case::with(&Vec::from_iter((0..1_200).flat_map(request))).why().causes;
+    let [cause] = &causes[..] else { panic!("{causes:#?}") };
+    assert!(cause.summary.contains(error), "{cause:#?}");
+    assert_eq!((cause.requests, cause.evidence[0].count), (150, Some(150)), "{cause:#?}");
+    cause.clone()
+}
+
+#[test]
+fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
+    assert_eq!(cause_of("disk is full").service, "edge");
+    assert_eq!(cause_of("dial tcp stock:8080: connection refused").service, "stock");
+    assert_eq!(cause_of("dial tcp pg-main:5432: connection refused").service, "pg-main");
+}
