@@ -160,7 +160,8 @@ impl<R: BulkReader> Attempt<'_, R> {
             ..Counted::default()
         };
         // A comparison takes no relations, but its time leaves out most strays.
-        if let Some(comparison) = counted.comparison.as_mut().filter(|_| needs_relations) {
+        let has_strays = needs_relations || draft.finding.measure().is_some();
+        if let Some(comparison) = counted.comparison.as_mut().filter(|_| has_strays) {
             comparison.pick.extend(conditions[timeless..].iter().map(|bound| format!(" {bound}")));
         }
         if is_stitched && count > stitched_max {
@@ -170,6 +171,13 @@ impl<R: BulkReader> Attempt<'_, R> {
                 .extend([since(start, UnixNanos::MIN), until(end.saturating_add_signed(-1), end)]);
             counted.excerpt_ns = Some(end.since(start));
         }
+        // In a sample, usual strays hide where the finding began. A new symptom needs no time.
+        let is_start_hidden = needs_relations && usual_rate > Some(0.0);
+        let all_fit = matches.records.len() as u64 <= stitched_max;
+        if is_start_hidden && all_fit && draft.finding.rise.usual.marks == 0.0 {
+            conditions.truncate(timeless);
+        }
+        let is_cut = counted.excerpt_ns.is_some() || is_start_hidden && conditions.len() > timeless;
         let relations = if needs_relations { &relations } else { &Relations::default() };
         counted.query = draft.query(&conditions, relations, scope);
         if is_stitched {
@@ -183,7 +191,7 @@ impl<R: BulkReader> Attempt<'_, R> {
 
         counted.records = Some(records.len() as u64);
         counted.requests = Some(counter.firsts(&records).count() as u64);
-        if timeline.is_sampled() && counted.excerpt_ns.is_none() {
+        if timeline.is_sampled() && !is_cut {
             // Conditions without relations are the symptom itself, so their strays have it too.
             let is_symptom = |it: &HurtRequests| {
                 draft.relations.tests.is_empty() && it.added_share >= 1.0 - STRAYS_SHARE_MAX
