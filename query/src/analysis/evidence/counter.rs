@@ -66,6 +66,25 @@ struct Attempt<'a, R> {
     coverage: &'a mut Coverage,
 }
 
+/// The matching records of the time of a finding.
+struct Period<'m> {
+    /// The conditions that leave out earlier and later ones.
+    bounds: Vec<String>,
+    records: &'m [Occurrence],
+    /// Their number, also if there are too many to list.
+    count: u64,
+    /// In a sample, the matching records of the baseline per nanosecond.
+    usual_rate: Option<f64>,
+}
+
+/// The conditions of a query on the time.
+struct QueryTime {
+    bounds: Vec<String>,
+    excerpt_ns: Option<i64>,
+    /// Whether no hurt request can be outside of them.
+    is_whole: bool,
+}
+
 /// The hash of the id of the request of a record. A log without ids is a request of its own.
 fn key_of(record: &Occurrence) -> u64 {
     record.request.unwrap_or(record.id.0)
@@ -121,85 +140,101 @@ impl<'a, R: BulkReader> EvidenceCounter<'a, R> {
 impl<R: BulkReader> Attempt<'_, R> {
     fn count(mut self) -> Result<Counted, QueryError> {
         let Attempt { counter, draft, .. } = self;
-        let EvidenceCounter { source, timeline, .. } = *counter;
-        let range = &timeline.periods.range;
-        let scope = source.scope.as_ref();
+        let scope = counter.source.scope.as_ref();
+        let range = &counter.timeline.periods.range;
+        let predicate = self.predicate(&draft.conditions(&[]));
         let is_read = |id| counter.request_of(id).is_some();
-        let (matches, coverage) = Matches::read(
-            source.reader,
-            &self.predicate(&draft.conditions(&[])),
-            range,
-            draft,
-            is_read,
-        )?;
+        let (matches, coverage) =
+            Matches::read(counter.source.reader, &predicate, range, draft, is_read)?;
         self.coverage.add_failures(coverage.failures);
+        let period = self.period(&matches)?;
 
-        // Conditions on the time leave out the records before and after the finding.
-        let usual_rate = self.usual_rate(&matches)?;
-        let window = self.window(&matches.records, usual_rate);
-        let mut conditions = draft.conditions(&matches.chosen);
-        let timeless = conditions.len();
-        conditions.extend(bounds(&matches.records, &window));
-        let mut records = matches.records[window].to_vec();
-        let count = match matches.is_complete {
-            true => records.len() as u64,
-            false => self.count_stored(&conditions, range)?,
-        };
-
-        // Relations leave out the strays. They stitch each record, so many records get an excerpt.
-        let stitched_max =
-            if timeline.is_sampled() { source.budget.0 / BUDGET_PER_JOURNEY } else { u64::MAX };
-        let tolerated =
-            if count > stitched_max && draft.symptom.is_some() { STRAYS_SHARE_MAX } else { 0.0 };
-        let relations = draft.relations(&matches.chosen);
-        let needs_relations = !relations.tests.is_empty()
-            && (draft.symptom.is_none() || self.wrong_share(&records) > tolerated);
-        let is_stitched = needs_relations || scope.is_some() && !draft.is_in_scope();
+        let relations = self.needed_relations(&matches, &period);
+        let has_relations = !relations.tests.is_empty();
+        let is_stitched = has_relations || scope.is_some() && !draft.is_in_scope();
+        let time = self.query_time(&matches, &period, has_relations, is_stitched);
+        let conditions = [draft.conditions(&matches.chosen), time.bounds].concat();
         let mut counted = Counted {
+            query: draft.query(&conditions, &relations, scope),
             comparison: draft.comparison(&matches.chosen, &matches.valid, scope),
+            excerpt_ns: time.excerpt_ns,
             ..Counted::default()
         };
         // A comparison takes no relations, but its time leaves out most strays.
-        let has_strays = needs_relations || draft.finding.measure().is_some();
+        let has_strays = has_relations || draft.finding.measure().is_some();
         if let Some(comparison) = counted.comparison.as_mut().filter(|_| has_strays) {
-            comparison.pick.extend(conditions[timeless..].iter().map(|bound| format!(" {bound}")));
+            comparison.pick.extend(period.bounds.iter().map(|bound| format!(" {bound}")));
         }
-        if is_stitched && count > stitched_max {
-            let Range { start, end } = self.excerpt(&records, stitched_max as f64 / count as f64);
-            conditions.truncate(timeless);
-            conditions
-                .extend([since(start, UnixNanos::MIN), until(end.saturating_add_signed(-1), end)]);
-            counted.excerpt_ns = Some(end.since(start));
-        }
-        // In a sample, usual strays hide where the finding began. A new symptom needs no time.
-        let is_start_hidden = needs_relations && usual_rate > Some(0.0);
-        let all_fit = matches.records.len() as u64 <= stitched_max;
-        if is_start_hidden && all_fit && draft.finding.rise.usual.marks == 0.0 {
-            conditions.truncate(timeless);
-        }
-        let is_cut = counted.excerpt_ns.is_some() || is_start_hidden && conditions.len() > timeless;
-        let relations = if needs_relations { &relations } else { &Relations::default() };
-        counted.query = draft.query(&conditions, relations, scope);
-        if is_stitched {
+
+        let records = if is_stitched {
             let Ok(query) = Query::parse(&counted.query) else {
                 return Ok(counter.uncounted(draft));
             };
-            records = self.run(&query)?;
-        } else if !matches.is_complete {
-            return Ok(Counted { records: Some(count), ..counted });
-        }
-
+            &self.run(&query)?
+        } else if matches.is_complete {
+            period.records
+        } else {
+            return Ok(Counted { records: Some(period.count), ..counted });
+        };
         counted.records = Some(records.len() as u64);
-        counted.requests = Some(counter.firsts(&records).count() as u64);
-        if timeline.is_sampled() && !is_cut {
-            // Conditions without relations are the symptom itself, so their strays have it too.
-            let is_symptom = |it: &HurtRequests| {
-                draft.relations.tests.is_empty() && it.added_share >= 1.0 - STRAYS_SHARE_MAX
-            };
-            let hurt = self.hurt(&records, usual_rate.filter(|_| !is_stitched));
-            counted.hurt = hurt.filter(|it| is_symptom(it) || self.wrong_share(&records) == 0.0);
+        counted.requests = Some(counter.firsts(records).count() as u64);
+        if counter.timeline.is_sampled() && time.is_whole {
+            counted.hurt = self.hurt(records, period.usual_rate.filter(|_| !is_stitched));
         }
         Ok(counted)
+    }
+
+    fn period<'m>(&mut self, matches: &'m Matches<'_>) -> Result<Period<'m>, ReadError> {
+        let usual_rate = self.usual_rate(matches)?;
+        let window = self.window(&matches.records, usual_rate);
+        let bounds = Vec::from_iter(bounds(&matches.records, &window));
+        let records = &matches.records[window];
+        let count = if matches.is_complete {
+            records.len() as u64
+        } else {
+            let conditions = [self.draft.conditions(&matches.chosen), bounds.clone()].concat();
+            self.count_stored(&conditions, &self.counter.timeline.periods.range)?
+        };
+        Ok(Period { bounds, records, count, usual_rate })
+    }
+
+    /// The most records whose journeys a query may stitch.
+    fn stitched_max(&self) -> u64 {
+        let EvidenceCounter { source, timeline, .. } = *self.counter;
+        if timeline.is_sampled() { source.budget.0 / BUDGET_PER_JOURNEY } else { u64::MAX }
+    }
+
+    /// The relations that leave out the strays. They are empty if the conditions are enough.
+    fn needed_relations(&self, matches: &Matches<'_>, period: &Period<'_>) -> Relations {
+        let tolerated = if period.count > self.stitched_max() { STRAYS_SHARE_MAX } else { 0.0 };
+        let relations = self.draft.relations(&matches.chosen);
+        let are_needed = !relations.tests.is_empty()
+            && (self.draft.symptom.is_none() || self.wrong_share(period.records) > tolerated);
+        if are_needed { relations } else { Relations::default() }
+    }
+
+    fn query_time(
+        &self,
+        matches: &Matches<'_>,
+        period: &Period<'_>,
+        has_relations: bool,
+        is_stitched: bool,
+    ) -> QueryTime {
+        let stitched_max = self.stitched_max();
+        if is_stitched && period.count > stitched_max {
+            let share = stitched_max as f64 / period.count as f64;
+            let Range { start, end } = self.excerpt(period.records, share);
+            let bounds =
+                vec![since(start, UnixNanos::MIN), until(end.saturating_add_signed(-1), end)];
+            return QueryTime { bounds, excerpt_ns: Some(end.since(start)), is_whole: false };
+        }
+        // In a sample, usual strays hide where the finding began. A new symptom needs no time.
+        let is_start_hidden = has_relations && period.usual_rate > Some(0.0);
+        let is_new = self.draft.finding.rise.usual.marks == 0.0;
+        let all_fit = matches.records.len() as u64 <= stitched_max;
+        let bounds =
+            if is_start_hidden && is_new && all_fit { Vec::new() } else { period.bounds.clone() };
+        QueryTime { is_whole: !is_start_hidden || bounds.is_empty(), bounds, excerpt_ns: None }
     }
 
     /// The predicate of some conditions, with that of the client if the wanted records match it.
@@ -327,12 +362,19 @@ impl<R: BulkReader> Attempt<'_, R> {
         whole(start)..whole(end)
     }
 
+    /// The requests of some records, if they are all that have the symptom and no others.
     fn hurt(&self, records: &[Occurrence], usual_rate: Option<f64>) -> Option<HurtRequests> {
         let length_ns = records.last()?.time.since(records[0].time);
         let added_share = match usual_rate {
             Some(rate) => 1.0 - rate * length_ns as f64 / records.len() as f64,
             None => self.draft.finding.rise.added_share(),
         };
+        // Conditions without relations are the symptom itself, so their strays have it too.
+        let is_symptom =
+            self.draft.relations.tests.is_empty() && added_share >= 1.0 - STRAYS_SHARE_MAX;
+        if !is_symptom && self.wrong_share(records) != 0.0 {
+            return None;
+        }
         let all = self.counter.firsts(records).map(|it| (key_of(it), it.time)).collect();
         let read =
             records.iter().filter_map(|it| Some((self.counter.request_of(it.id)?, key_of(it))));

@@ -64,6 +64,23 @@ fn own_work_is_told_from_a_callee_that_was_always_as_slow() {
 }
 
 #[test]
+fn usual_slow_requests_hide_no_early_hurt_one_of_a_sample() {
+    for seed in 1..=3 {
+        let mut random = Random::of(seed, 0);
+        let case = Spans::of(100, |spans| {
+            let is_hit = random.happens(0.02) && spans.minute > 90.0;
+            let called_ms = if random.happens(0.01) { 900 } else { 10 };
+            let root = root(spans, is_hit, called_ms + if is_hit { 900 } else { 5 }, false);
+            spans.add(root, ("web", "ask", SpanKind::CLIENT), [0, called_ms], false);
+        });
+        let hit = case.store.count("hit:yes").count;
+        let cause = &case.ask(second_hour(), 9_000).causes[0];
+        assert_eq!((cause.requests, cause.is_estimate), (hit, false), "{cause:#?}");
+        assert!(!cause.query.contains("timestamp"), "{}", cause.query);
+    }
+}
+
+#[test]
 fn the_way_is_told_from_a_callee_that_was_always_as_slow() {
     check(|spans, is_hit, lot| {
         let called_ms = if lot < 0.2 { 900 } else { 10 };
