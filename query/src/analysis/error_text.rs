@@ -6,16 +6,20 @@ use needle_storage::model::Record;
 use needle_storage::model::conventions::EXCEPTION_MESSAGE;
 use regex::Regex;
 
-/// A host in the error of a client, as in the cases of the test. A URL alone may be that of the
-/// service itself, and `cart.go:17` is no address.
+/// A host in the error of a client. The test names the source of each form. A URL alone may be that
+/// of the service itself, and `cart.go:17` is no address.
 static HOST: LazyLock<Regex> = LazyLock::new(|| {
-    let before = concat!(
-        r#"\b(?:tcp |host='?|ECONNREFUSED |ETIMEDOUT |[Cc]onnect(?:ing|ion)? to |server at "|"#,
-        r#"(?:(?:Get|Post|Put|request for) "|for url:? '?)https?://)"#,
+    let before_name = concat!(
+        r#"(?:\b(?:tcp: lookup |ENOTFOUND |host='|server at "|"#,
+        r#"(?:(?:Get|Post|Put|Patch|Delete|request for) "|for url:? '?)https?://(?:[^\s/]*@)?)|"#,
+        r"`host=)",
     );
-    let host = r"([a-z]\w*(?:[.-]\w+)+|[a-z]\w*:\d+)";
-    let domain = r"([a-z][a-z\d-]*(?:\.[a-z][a-z\d-]*){2,})";
-    Regex::new(&format!(r"{before}{host}|\b{domain} (?:returned|responded)\D{{1,20}}5\d\d"))
+    let name = r"([a-z]\w*(?:[.-]\w+)*)";
+    // After these, a single word may be prose.
+    let before_address = r"\b(?:tcp |host=|ECONNREFUSED |ETIMEDOUT |[Cc]onnect(?:ing|ion)? to )";
+    let address = r"([a-z]\w*(?:[.-]\w+)+|[a-z]\w*:\d+)";
+    let status = r"\b([a-z][a-z\d-]*(?:\.[a-z][a-z\d-]*){2,}) (?:returned|responded)\D{1,20}5\d\d";
+    Regex::new(&format!("{before_name}{name}|{before_address}{address}|{status}"))
         .expect("a constant expression")
 });
 
@@ -29,7 +33,8 @@ pub(super) fn reason(record: &Record) -> Option<&str> {
 /// The host of the failed call that the first line of a text is about, without its port.
 pub(super) fn host(text: &str) -> Option<&str> {
     let found = HOST.captures(text.lines().next()?)?;
-    found.get(1).or(found.get(2))?.as_str().split(':').next().filter(|host| *host != "localhost")
+    let address = found.iter().flatten().nth(1)?;
+    address.as_str().split(':').next().filter(|host| *host != "localhost")
 }
 
 #[cfg(test)]
@@ -39,6 +44,22 @@ mod tests {
     #[test]
     fn only_the_host_of_a_call_is_read() {
         for (text, expected) in [
+            // Go: `Error` in net/url/url.go, and `DNSError` in net/net.go.
+            ("Post \"http://app:***@stock/levels\": EOF", Some("stock")),
+            ("dial tcp: lookup stock: no such host", Some("stock")),
+            // pgx: `connectError` in pgconn/errors.go.
+            ("failed to connect to `host=pg user=app database=shop`", Some("pg")),
+            // libpq 15.
+            ("connection to server at \"pg\" (10.0.0.7), port 5432 failed", Some("pg")),
+            // urllib3: connectionpool.py. Requests: models.py.
+            ("HTTPConnectionPool(host='stock', port=80): Read timed out.", Some("stock")),
+            ("502 Server Error: Bad Gateway for url: http://stock/", Some("stock")),
+            // Spring: `RestTemplate`.
+            ("I/O error on GET request for \"http://stock:80/\": reset", Some("stock")),
+            // Node.js: lib/internal/errors.js.
+            ("getaddrinfo ENOTFOUND stock", Some("stock")),
+            ("connect ECONNREFUSED 10.0.0.7:80", None),
+            // Messages that applications word themselves.
             ("dial tcp stock:8080: connect: connection refused", Some("stock")),
             ("failed to connect to host=pg-main user=app", Some("pg-main")),
             ("Error 111 connecting to cache.internal:6379.", Some("cache.internal")),
