@@ -2,6 +2,7 @@
 
 mod culprits;
 mod evidence;
+mod faults;
 mod logs;
 mod many_services;
 mod volume;

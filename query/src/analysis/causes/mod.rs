@@ -18,6 +18,7 @@ mod incidents;
 mod labels;
 mod load;
 mod names;
+mod onset;
 mod parties;
 mod relations;
 mod request;

@@ -1,7 +1,7 @@
 //! Tells which findings belong to one fault.
 //!
 //! A finding may only *follow* from one with another culprit. Findings with one culprit are one
-//! fault, unless they are at different times, or hurt different requests in different ways.
+//! fault, unless they begin apart, or show different [`Aspect`]s of it in different requests.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -9,14 +9,13 @@ use needle_storage::model::UnixNanos;
 
 use super::finding::{Culprit, Finding, Symptom};
 use super::names::Name;
+use super::onset::{self, TOGETHER_NS};
 use super::request::{Failure, FailureKind};
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
 
 /// A finding follows from others that explain this share of its requests.
 const EXPLAINED_SHARE: f64 = 0.6;
-/// Findings begin together if their first requests are at most this far apart.
-const TOGETHER_NS: i64 = 120_000_000_000;
 /// A delay can fill the pools of its callers with this share of their requests and of their delay.
 const FILLING_SHARE: f64 = 0.25;
 /// So many services that fall silent together are one incident, such as a collector or a network.
@@ -25,6 +24,19 @@ const SILENT_TOGETHER_MIN: usize = 3;
 const RARE_APART_MIN: usize = 3;
 /// What errors say about a call.
 const CALL_WORDS: [&str; 5] = ["conn", "upstream", "unavailable", "request", "call"];
+
+/// What a finding says about a service.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Aspect {
+    /// Its work or its calls take longer. A process that pauses or lacks CPU shows both.
+    Speed,
+    AddedCalls,
+    SkippedSteps,
+    /// Its own code fails.
+    Results,
+    /// It falls behind, times out, turns requests away or is gone. Any fault may end in that.
+    Capacity,
+}
 
 pub(super) struct Relations<'a> {
     timeline: &'a Timeline,
@@ -102,7 +114,7 @@ impl<'a> Relations<'a> {
         let origin = &self.findings[other];
         let timeline = self.timeline;
         let is_during = self.is_during(finding, origin);
-        let is_together = self.begin_together(finding, origin);
+        let is_together = onset::is_together(self.timeline, finding, origin);
         let has_ids =
             |it: &Finding| it.rise.hurt.first().is_none_or(|it| timeline.request(it).has_id());
         let is_error = |it: &Finding| matches!(it.symptom, Symptom::Errors { .. });
@@ -151,10 +163,6 @@ impl<'a> Relations<'a> {
 
     fn began(&self, finding: &Finding) -> UnixNanos {
         self.timeline.time(finding.rise.began)
-    }
-
-    fn begin_together(&self, one: &Finding, other: &Finding) -> bool {
-        self.began(one).since(self.began(other)).abs() <= TOGETHER_NS
     }
 
     /// Whether a finding begins about while another one lasts.
@@ -279,47 +287,75 @@ impl<'a> Relations<'a> {
         if one.blame.culprit != two.blame.culprit {
             return false;
         }
+        let is_of_service = matches!(one.blame.culprit, Culprit::Service(_));
+        let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
+        let has_one_fault = !is_of_service || is_process(one) && is_process(two);
+        let later = if one.rise.began > two.rise.began { one } else { two };
+        let aspects = [one, two].map(|finding| self.aspect(finding));
+        if !has_one_fault
+            && self.aspect(later) != Aspect::Capacity
+            && aspects != [Aspect::Results; 2]
+            && onset::is_apart(self.timeline, one, two)
+        {
+            return false;
+        }
         let is_shared =
             |point: &&Point| self.by_request[&point.request].iter().any(|it| it.1 == other);
         let shared = one.rise.hurt.iter().filter(is_shared).count();
         if shared > 0 && 2 * shared >= one.rise.hurt.len().min(two.rise.hurt.len()) {
             return true;
         }
-        let is_of_service = matches!(one.blame.culprit, Culprit::Service(_));
-        let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
+        let is_release = one.blame.version.is_some() && two.blame.version.is_some();
         match (one.symptom, two.symptom) {
             _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
             _ if one.is_silence() != two.is_silence() && self.are_many_silent() => {
-                self.begin_together(one, two)
+                onset::is_together(self.timeline, one, two)
             }
-            _ if !is_of_service || is_process(one) && is_process(two) => true,
-            _ if self.waits(one) && self.waits(two) => true,
+            _ if has_one_fault => true,
             (
                 Symptom::Errors { statement: Some(first), .. },
                 Symptom::Errors { statement: Some(second), .. },
             ) => {
-                let is_of_calls = |it: &Finding| {
-                    it.rise.hurt.iter().any(|point| {
-                        point.call.is_some() || self.timeline.visit(point).is_unanswered
-                    })
-                };
-                is_of_calls(one) && is_of_calls(two)
+                self.waits(one) && self.waits(two)
+                    || self.is_of_calls(one) && self.is_of_calls(two)
                     || self.are_alike(first, second)
-                    || self.share_operation(one, two) && self.begin_together(one, two)
+                    || self.share_operation(one, two) && onset::is_together(self.timeline, one, two)
             }
             (Symptom::Errors { .. }, Symptom::Slow { .. })
             | (Symptom::Slow { .. }, Symptom::Errors { .. }) => {
-                // A slow service may turn requests away. Its other errors are a fault of their own.
-                let failure = one.failure(self.timeline).or(two.failure(self.timeline));
-                let is_turned_away = |it: &Failure| {
-                    it.kind == FailureKind::OfCaller || it.code.is_some_and(|code| code > 500)
-                };
-                let is_release = one.blame.version.is_some() && two.blame.version.is_some();
-                self.share_operation(one, two)
-                    && (is_release || failure.is_some_and(is_turned_away))
+                self.waits(one) && self.waits(two)
+                    || self.share_operation(one, two)
+                        && (is_release || self.turns_away(one) || self.turns_away(two))
             }
-            _ => true,
+            _ => is_release || aspects[0] == aspects[1] || aspects.contains(&Aspect::Capacity),
         }
+    }
+
+    fn aspect(&self, finding: &Finding) -> Aspect {
+        match finding.symptom {
+            Symptom::Slow { measure: Measure::Calls | Measure::Waits, .. } => Aspect::AddedCalls,
+            Symptom::Slow { measure: Measure::Queue(_), .. } => Aspect::Capacity,
+            Symptom::Slow { .. } => Aspect::Speed,
+            Symptom::MissingStep { callee, .. } if callee != finding.blame.culprit.name() => {
+                Aspect::SkippedSteps
+            }
+            Symptom::Errors { .. } if !self.waits(finding) && !self.turns_away(finding) => {
+                Aspect::Results
+            }
+            _ => Aspect::Capacity,
+        }
+    }
+
+    /// Whether the errors of a finding are requests that a service has not taken on.
+    fn turns_away(&self, finding: &Finding) -> bool {
+        finding.failure(self.timeline).is_some_and(|failure| {
+            failure.kind == FailureKind::OfCaller || failure.code.is_some_and(|code| code > 500)
+        })
+    }
+
+    fn is_of_calls(&self, finding: &Finding) -> bool {
+        let mut hurt = finding.rise.hurt.iter();
+        hurt.any(|point| point.call.is_some() || self.timeline.visit(point).is_unanswered)
     }
 
     /// Whether two messages have half of their words in common.

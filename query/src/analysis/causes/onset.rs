@@ -1,0 +1,44 @@
+//! Tells whether two findings have beginnings of their own.
+
+use super::finding::Finding;
+use super::rows::percentile;
+use super::timeline::{Point, Timeline};
+
+/// Findings begin together if their first requests are at most this far apart.
+pub(super) const TOGETHER_NS: i64 = 120_000_000_000;
+/// The time between two beginnings is no chance if each finding hurts so many requests in as long.
+const APART_REQUESTS_MIN: f64 = 10.0;
+
+/// The time from the beginning of one finding to that of another.
+fn distance_ns(timeline: &Timeline, one: &Finding, other: &Finding) -> i64 {
+    timeline.time(one.rise.began).since(timeline.time(other.rise.began)).abs()
+}
+
+pub(super) fn is_together(timeline: &Timeline, one: &Finding, other: &Finding) -> bool {
+    distance_ns(timeline, one, other) <= TOGETHER_NS
+}
+
+/// Whether two findings begin suddenly, at clearly different times. A fault that grows, such as a
+/// leak, also shows its symptoms one after the other.
+pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding) -> bool {
+    let distance_ns = distance_ns(timeline, one, other);
+    let is_clear = |finding: &Finding| {
+        let [first, .., last] = &finding.rise.hurt[..] else { return false };
+        let length_ns = timeline.time(last.request).since(timeline.time(first.request));
+        let added = finding.rise.hurt.len() as f64 * finding.rise.added_share();
+        added * (distance_ns as f64 / length_ns as f64).min(1.0) >= APART_REQUESTS_MIN
+            && !grows(finding)
+    };
+    distance_ns > TOGETHER_NS && is_clear(one) && is_clear(other)
+}
+
+/// Whether the last quarter of the requests of a delay loses half as much again as the first.
+fn grows(finding: &Finding) -> bool {
+    let hurt = &finding.rise.hurt;
+    let quarter = hurt.len().div_ceil(4);
+    let lost_ns = |points: &[Point]| {
+        percentile(&mut Vec::from_iter(points.iter().map(|point| point.value)), 0.5) as f64
+    };
+    finding.measure().is_some()
+        && lost_ns(&hurt[hurt.len() - quarter..]) > 1.5 * lost_ns(&hurt[..quarter])
+}

@@ -1,0 +1,117 @@
+//! Tests that one service has as many causes as faults.
+
+use needle_storage::model::SpanKind;
+use needle_test_support::random::Random;
+
+use super::Case;
+use super::many_services::Spans;
+
+/// What `orders` does for a request.
+struct Plan {
+    minute: f64,
+    route: &'static str,
+    lot: f64,
+    way_ms: i64,
+    own_ms: i64,
+    loads: i64,
+    checks: bool,
+    error: Option<&'static str>,
+}
+
+type Fault = fn(&mut Plan);
+
+const SLOW_WAY: Fault = |plan| plan.way_ms = 700;
+const SLOW_WORK: Fault = |plan| plan.own_ms = 900;
+const MORE_CALLS: Fault = |plan| plan.loads = 9;
+const SKIPPED_STEP: Fault = |plan| plan.checks = false;
+const ERROR: Fault = |plan| plan.error = Some("unknown currency");
+
+fn case(change: impl Fn(&mut Plan)) -> Case {
+    let mut random = Random::of(1, 0);
+    Spans::of(8, |spans| {
+        let mut plan = Plan {
+            minute: spans.minute,
+            route: ["GET /a", "GET /b"][spans.requests as usize % 2],
+            lot: random.share(),
+            way_ms: 1,
+            own_ms: 10,
+            loads: 1,
+            checks: true,
+            error: None,
+        };
+        change(&mut plan);
+        let Plan { route, way_ms, error, .. } = plan;
+        let end_ms = way_ms + 60 * plan.loads + plan.own_ms;
+        let root = spans.add(None, ("web", route, SpanKind::SERVER), [0, end_ms], false);
+        let call = spans.add(root, ("web", route, SpanKind::CLIENT), [0, end_ms], false);
+        let visit =
+            spans.add(call, ("orders", route, SpanKind::SERVER), [way_ms, end_ms], error.is_some());
+        spans.last().status_message = error.map(str::to_owned);
+        for from_ms in (0..plan.loads).map(|at| way_ms + 60 * at) {
+            spans.add(visit, ("orders", "load", SpanKind::CLIENT), [from_ms, from_ms + 60], false);
+        }
+        if plan.checks {
+            spans.add(visit, ("orders", "check", SpanKind::INTERNAL), [end_ms - 1, end_ms], false);
+        }
+    })
+}
+
+#[track_caller]
+fn check(faults: usize, change: impl Fn(&mut Plan)) {
+    let causes = case(change).why().causes;
+    let services = Vec::from_iter(causes.iter().map(|cause| cause.service.as_str()));
+    assert_eq!(services, vec!["orders"; faults], "{causes:#?}");
+}
+
+#[test]
+fn different_symptoms_in_different_requests_are_different_causes() {
+    for delay in [SLOW_WAY, SLOW_WORK] {
+        check(4, |plan| {
+            if plan.minute > 90.0 {
+                [delay, MORE_CALLS, SKIPPED_STEP, ERROR][(4.0 * plan.lot) as usize](plan);
+            }
+        });
+    }
+}
+
+#[test]
+fn different_symptoms_in_the_same_requests_are_one_cause() {
+    check(1, |plan| {
+        if plan.minute > 90.0 && plan.lot < 0.5 {
+            [SLOW_WORK, MORE_CALLS, SKIPPED_STEP].iter().for_each(|fault| fault(plan));
+        }
+    });
+}
+
+#[test]
+fn a_fault_that_begins_during_another_is_a_cause_of_its_own() {
+    for later in [SLOW_WAY, MORE_CALLS, SKIPPED_STEP, ERROR] {
+        check(2, |plan| {
+            if plan.minute > 75.0 {
+                SLOW_WORK(plan);
+            }
+            if plan.minute > 100.0 && plan.lot < 0.5 {
+                later(plan);
+            }
+        });
+    }
+}
+
+#[test]
+fn two_slow_operations_are_one_cause_only_if_they_begin_together() {
+    for (faults, second_minute) in [(1, 75.0), (2, 100.0)] {
+        check(faults, |plan| {
+            if plan.minute > if plan.route == "GET /a" { 75.0 } else { second_minute } {
+                SLOW_WORK(plan);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_delay_that_grows_and_ends_in_errors_is_one_cause() {
+    check(1, |plan| {
+        plan.own_ms += (30.0 * (plan.minute - 70.0).max(0.0)) as i64;
+        plan.error = (plan.minute > 105.0 && plan.lot < 0.5).then_some("heap space");
+    });
+}
