@@ -105,7 +105,7 @@ pub struct Cause {
     pub failed_requests: u64,
     /// The time that they have lost together, in nanoseconds.
     pub lost_ns: i64,
-    /// Whether `requests` and `trend` are estimated from a sample, and not counted.
+    /// Whether `requests` and `trend` are estimated, and not counted.
     pub is_estimate: bool,
     /// False if it rests on logs without ids. Each then counts as a request.
     pub has_ids: bool,

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
 use needle_storage::model::{CanonicalId, Record, Severity, UnixNanos};
+use needle_storage::predicate::{Field, Predicate};
 
 use super::alert::{Alert, AlertCause, AlertEvidence, AlertPage};
 use super::findings::{Evaluation, Finding, range_of};
@@ -102,7 +103,12 @@ async fn samples(
     timeout: Duration,
 ) -> Vec<Record> {
     let Some(text) = finding.records.as_deref() else { return Vec::new() };
-    let order = rule.query.order_of_examples();
+    // Slow records may also fail, for another reason.
+    let is_duration =
+        |test: &Predicate| matches!(test, Predicate::Field { field: Field::Duration, .. });
+    let slowest =
+        rule.query.filter.has_test(is_duration).then(|| "| sort duration desc".to_owned());
+    let order = rule.query.order_of_examples().or(slowest);
     let sorted = order.and_then(|order| Query::parse(&format!("{text} {order}")).ok());
     let is_sorted = sorted.is_some();
     let Ok(query) = sorted.map_or_else(|| Query::parse(text), Ok) else { return Vec::new() };
@@ -136,7 +142,12 @@ fn cause_of<'d>(
     records: &[Record],
     diagnosis: &'d Diagnosis,
 ) -> Option<&'d Cause> {
-    let causes = || diagnosis.answer.causes.iter().zip(&diagnosis.hurt);
+    let is_error = !records.is_empty() && records.iter().all(Record::is_error);
+    let causes = || {
+        let all = diagnosis.answer.causes.iter().zip(&diagnosis.effects);
+        let fitting = all.filter(|(_, effects)| effects.may_explain_errors || !is_error);
+        fitting.map(|(cause, effects)| (cause, &effects.hurt))
+    };
     let ids = records.iter().filter_map(journey_id).filter_map(|id| CanonicalId::of(&id));
     let hashes = Vec::from_iter(ids.map(hash_of));
     let shared = causes().filter_map(|(cause, hurt)| {
@@ -144,7 +155,6 @@ fn cause_of<'d>(
         Some((cause, hashes.iter().filter(|hash| hurt.contains(hash)).count()))
     });
     // A delay in all requests also has the failed ones, so an error takes a cause of errors first.
-    let is_error = records.first().is_some_and(Record::is_error);
     let rank = |(cause, count): &(&Cause, usize)| {
         (2 * count > hashes.len() && is_error == (cause.kind == CauseKind::Errors), *count)
     };

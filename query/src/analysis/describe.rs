@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::causes::{self, Finding, Incident, Measure, Name, Point, Symptom, Timeline};
+use super::error_text;
 use super::evidence::Piece;
 use super::fields::Examples;
 use super::sentences;
@@ -28,7 +29,12 @@ pub(super) fn cause(
         let example = finding.failure(timeline).and_then(|it| examples.get(&it.record.0));
         sentences::finding(timeline, finding, example)
     };
-    let summary = sentences::cause(timeline, incident, kind, &sentence(first));
+    let mut summary = sentences::cause(timeline, incident, kind, &sentence(first));
+    // A delay may have more evidence than the failures that come with it.
+    if first.measure().is_some() {
+        let error = incident.own().find(|finding| finding.failure(timeline).is_some());
+        summary.extend(error.map(|error| format!(" {}", sentence(error))));
+    }
     let summary_of = |piece: &Piece<'_>| match piece.finding {
         Some(finding) => sentence(finding),
         None => sentences::lead(timeline, incident, kind).unwrap_or_default(),
@@ -121,6 +127,8 @@ fn culprit(timeline: &Timeline, incident: &Incident, culprit: causes::Culprit) -
         (_, Some(TargetKind::Database)) => CulpritKind::Database,
         (_, Some(TargetKind::Cache)) => CulpritKind::Cache,
         (_, Some(TargetKind::Model)) => CulpritKind::Model,
+        (_, None) if incident.findings[0].adds_calls() => CulpritKind::Cache,
+        (_, None) => error_text::kind_of_host(timeline.names.text(culprit.name())),
         _ => CulpritKind::Partner,
     };
     let statement = calls.first().map(|call| call.statement);

@@ -6,11 +6,13 @@ use needle_storage::model::Record;
 use needle_storage::model::conventions::EXCEPTION_MESSAGE;
 use regex::Regex;
 
+use crate::response::CulpritKind;
+
 /// A host in the error of a client. The test names the source of each form. A URL alone may be that
 /// of the service itself, and `cart.go:17` is no address.
 static HOST: LazyLock<Regex> = LazyLock::new(|| {
     let before_name = concat!(
-        r#"(?:\b(?:tcp: lookup |ENOTFOUND |host='|server at "|"#,
+        r#"(?:\b(?:tcp: lookup |ENOTFOUND |host='|server at "|server (?:on|host) '|"#,
         r#"(?:(?:Get|Post|Put|Patch|Delete|request for) "|for url:? '?)https?://(?:[^\s/]*@)?)|"#,
         r"`host=)",
     );
@@ -19,7 +21,13 @@ static HOST: LazyLock<Regex> = LazyLock::new(|| {
     let before_address = r"\b(?:tcp |host=|ECONNREFUSED |ETIMEDOUT |[Cc]onnect(?:ing|ion)? to )";
     let address = r"([a-z]\w*(?:[.-]\w+)+|[a-z]\w*:\d+)";
     let status = r"\b([a-z][a-z\d-]*(?:\.[a-z][a-z\d-]*){2,}) (?:returned|responded)\D{1,20}5\d\d";
-    Regex::new(&format!("{before_name}{name}|{before_address}{address}|{status}"))
+    let resolved = format!(r"(?:refused|timed out): {name}/[\d.]+:\d");
+    Regex::new(&format!("{before_name}{name}|{before_address}{address}|{status}|{resolved}"))
+        .expect("a constant expression")
+});
+
+static NO_ANSWER: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new("(?i)conn(ection )?(refused|reset)|unreachable|timed out|timeout|deadline")
         .expect("a constant expression")
 });
 
@@ -35,6 +43,24 @@ pub(super) fn host(text: &str) -> Option<&str> {
     let found = HOST.captures(text.lines().next()?)?;
     let address = found.iter().flatten().nth(1)?;
     address.as_str().split(':').next().filter(|host| *host != "localhost")
+}
+
+/// What the name of a host says about its kind, as `orders-db` does.
+pub(super) fn kind_of_host(host: &str) -> CulpritKind {
+    let kind_of = |word| match word {
+        "db" | "sql" | "pg" | "postgres" | "postgresql" | "mysql" | "mariadb" | "mongo"
+        | "mongodb" => Some(CulpritKind::Database),
+        "cache" | "redis" | "valkey" | "memcached" => Some(CulpritKind::Cache),
+        "kafka" | "rabbitmq" | "nats" => Some(CulpritKind::Broker),
+        _ => None,
+    };
+    host.split(|it: char| !it.is_alphabetic()).find_map(kind_of).unwrap_or(CulpritKind::Partner)
+}
+
+/// The words of a text that says that a call got no answer. One of them may name the callee.
+pub(super) fn words_of_failed_call(text: &str) -> impl Iterator<Item = &str> {
+    let text = if NO_ANSWER.is_match(text) { text } else { "" };
+    text.split(|it: char| !it.is_alphanumeric() && !"-_/".contains(it)).filter(|it| !it.is_empty())
 }
 
 #[cfg(test)]
@@ -56,6 +82,10 @@ mod tests {
             ("502 Server Error: Bad Gateway for url: http://stock/", Some("stock")),
             // Spring: `RestTemplate`.
             ("I/O error on GET request for \"http://stock:80/\": reset", Some("stock")),
+            // MySQL: errmsg.c. Netty: `AnnotatedConnectException`.
+            ("Unknown MySQL server host 'db' (-2)", Some("db")),
+            ("Can't connect to MySQL server on 'db:3306' (111)", Some("db")),
+            ("Connection refused: stock/10.0.0.7:80", Some("stock")),
             // Node.js: lib/internal/errors.js.
             ("getaddrinfo ENOTFOUND stock", Some("stock")),
             ("connect ECONNREFUSED 10.0.0.7:80", None),

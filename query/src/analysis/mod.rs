@@ -58,8 +58,16 @@ const CAUSES_WITH_FIELDS: usize = 10;
 #[derive(Debug, Default)]
 pub(crate) struct Diagnosis {
     pub(crate) answer: WhyAnswer,
-    /// For each cause, the hashes of the ids of its hurt requests. None if not all are known.
-    pub(crate) hurt: Vec<Option<HashSet<u64>>>,
+    /// Of each cause.
+    pub(crate) effects: Vec<Effects>,
+}
+
+/// Tells which records a cause explains.
+#[derive(Debug)]
+pub(crate) struct Effects {
+    /// The hashes of the ids of its hurt requests. None if not all are known.
+    pub(crate) hurt: Option<HashSet<u64>>,
+    pub(crate) may_explain_errors: bool,
 }
 
 /// The causes of what has changed in the time range.
@@ -72,14 +80,17 @@ pub(crate) fn why(
     let mut confirm = |finding| silence::checked(source, &timeline, finding, &mut coverage);
     let incidents = causes::incidents(&timeline, &comparisons, &mut confirm)?;
     let mut answer = WhyAnswer::default();
-    let mut hurt = Vec::new();
+    let mut effects = Vec::new();
     let counter = evidence::EvidenceCounter::new(source, &timeline);
     for incident in &incidents {
         let examples = fields::examples(source.reader, &timeline, incident, &mut coverage)?;
         let pieces = evidence::pieces(&counter, incident, &mut coverage)?;
         let totals = totals::Totals::of(&timeline, incident, &pieces);
         let mut cause = describe::cause(&timeline, incident, &examples, &pieces, &totals);
-        hurt.push(totals.hashes);
+        effects.push(Effects {
+            hurt: totals.hashes,
+            may_explain_errors: incident.may_explain_errors(),
+        });
         if answer.causes.len() < CAUSES_WITH_FIELDS {
             cause.fields = fields::telling(source.reader, &timeline, incident, &mut coverage)?;
         }
@@ -95,5 +106,5 @@ pub(crate) fn why(
         answer.completeness.reasons.push(reason.to_owned());
     }
     verdict::add(&mut answer, &timeline, comparisons.first(), &source.predicate);
-    Ok(Diagnosis { answer, hurt })
+    Ok(Diagnosis { answer, effects })
 }

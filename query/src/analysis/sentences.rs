@@ -72,6 +72,9 @@ pub(super) fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) ->
         (Culprit::Target(_), Symptom::Errors { kind: FailureKind::Rejected, .. }, _) => {
             "refuses requests".to_owned()
         }
+        (Culprit::Target(_), ..) if first.adds_calls() => {
+            format!("probably misses more often{for_users}")
+        }
         _ if is_error && is_party => format!("has failing requests{for_users}"),
         (Culprit::Customer(_), ..) => format!("has slow requests{for_users}"),
         _ if is_error => format!("fails{for_users}"),
@@ -132,6 +135,9 @@ pub(super) fn alternative(timeline: &Timeline, finding: &Finding, rival: Culprit
         }
         _ if matches!(finding.symptom, Symptom::Slow { measure: Measure::Queue(_), .. }) => {
             format!("Another consumer tells {own} from {other}: it waits too if the queue is slow.")
+        }
+        (Culprit::Target(_), _) if finding.adds_calls() => {
+            format!("If {own} has its usual hit rate, the cause is {other}.")
         }
         _ if Some(culprit) == caller => {
             format!(

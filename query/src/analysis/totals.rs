@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use indexmap::IndexMap;
 use needle_storage::model::{CanonicalId, UnixNanos};
 
-use super::causes::{Hurt, Incident, Request, Timeline};
+use super::causes::{Finding, Hurt, Incident, Request, Symptom, Timeline};
 use super::evidence::Piece;
 use crate::search::error_records::hash_of;
 
@@ -41,10 +41,13 @@ struct Requests {
 impl Totals {
     pub(super) fn of(timeline: &Timeline, incident: &Incident, pieces: &[Piece<'_>]) -> Totals {
         let counted = counted(incident, pieces);
-        let is_estimate =
+        let is_of_sample =
             counted.is_none() && incident.hurt.values().any(|it| timeline.weight(&it.point) > 1.0);
         let all = counted.unwrap_or_else(|| sampled(timeline, incident));
         let requests: f64 = all.iter().map(|it| it.added).sum();
+        // Nothing tells which requests would have had the symptom without the incident.
+        let usual: f64 = all.iter().map(|it| (1.0 - it.added).max(0.0)).sum();
+        let is_estimate = is_of_sample || usual >= 0.5 || incident.own().any(lacks_delays);
         let sum = |value: fn(&Hurt) -> f64| -> f64 {
             incident
                 .hurt
@@ -70,6 +73,14 @@ impl Totals {
                 .filter(|_| has_ids && all.iter().all(|it| it.hash.is_some() || it.added <= 1.0)),
         }
     }
+}
+
+/// Whether the delays of a finding go on below its limit.
+fn lacks_delays(finding: &Finding) -> bool {
+    let Symptom::Slow { limit, .. } = finding.symptom else { return false };
+    finding.is_cut()
+        && !finding.adds_calls()
+        && finding.shown.good.iter().any(|point| point.value > limit / 2)
 }
 
 /// The requests that the queries have found. None if a hurt request of the sample is missing.

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use super::names::{Name, Names};
 use super::request::{Failure, FailureKind, Request, Visit};
+use crate::analysis::error_text;
 use crate::response::TargetKind;
 
 /// A call has a usual callee if this service has answered so many, and nearly all answered ones.
@@ -34,10 +35,18 @@ enum Way {
 #[derive(Default)]
 struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
 
-pub(super) fn complete(requests: &mut [Request], hosts: &Hosts) {
+pub(super) fn complete(requests: &mut [Request], hosts: &Hosts, names: &Names) {
     let answers = Answers::of(requests);
+    let callees = answers.callees_by_name(names);
+    let callee_of = |caller: Name, failure: &Failure| {
+        if failure.host.is_some() {
+            return hosts.get(&failure.host).copied();
+        }
+        let mut words = error_text::words_of_failed_call(names.text(failure.statement));
+        words.find_map(|word| callees.get(&(caller, word)).copied())
+    };
     for request in requests {
-        let mut unanswered = named_in_logs(request, hosts);
+        let mut unanswered = named_in_logs(request, callee_of);
         unanswered.extend(answers.of_proxies(request));
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
@@ -67,12 +76,16 @@ pub(super) fn services_of_hosts(names: &Names, requests: &[Request]) -> Hosts {
 
 /// Gives the failure of a service that only logs to the service that its error names, if that one
 /// has recorded nothing.
-fn named_in_logs(request: &mut Request, hosts: &Hosts) -> Vec<Visit> {
+fn named_in_logs(
+    request: &mut Request,
+    callee_of: impl Fn(Name, &Failure) -> Option<Name>,
+) -> Vec<Visit> {
     let mut unanswered = Vec::new();
     for at in 0..request.visits.len() {
         let caller = &request.visits[at];
         let mut failures = caller.failures.iter().filter(|_| !caller.is_span && request.has_id());
-        if let Some((failure, callee)) = failures.find_map(|it| Some((*it, *hosts.get(&it.host)?)))
+        if let Some((failure, callee)) =
+            failures.find_map(|it| Some((*it, callee_of(caller.service, it)?)))
             && request.visits.iter().all(|visit| visit.service != callee)
         {
             let own = unanswered_visit(callee, at as u32, Some(failure));
@@ -106,6 +119,14 @@ impl Answers {
             }
         }
         answers
+    }
+
+    /// The services that have answered a caller, by that caller and their name.
+    fn callees_by_name<'n>(&self, names: &'n Names) -> HashMap<(Name, &'n str), Name> {
+        let all = self.0.iter().flat_map(|((caller, _), callees)| {
+            callees.keys().map(|callee| ((*caller, names.text(*callee)), *callee))
+        });
+        all.collect()
     }
 
     /// The usual callee by the first way that was ever answered.

@@ -144,9 +144,7 @@ pub(super) fn findings(
                     it.rise.hurt.iter().map(|it| timeline.weight(it).powi(2)).sum::<f64>()
                 };
                 let by_chance = 2.0 * (squares(near) - squares(far)).max(0.0).sqrt();
-                let is_cut =
-                    matches!(far.symptom, Symptom::Slow { limit, now, .. } if limit > now / 2);
-                let least = if is_cut {
+                let least = if far.is_cut() {
                     far.added()
                 } else {
                     (1.1 * far.added()).max(far.added() + by_chance)
@@ -189,16 +187,16 @@ fn test(
     };
     let mut marks = Vec::new();
     // The series with the most marks stands for the group.
-    let mut main: Option<(&Tested<'_>, Usual, Vec<i64>)> = None;
+    let mut main: Option<(&Tested<'_>, Usual, Vec<Point>)> = None;
     for (tested, usual) in known.clone() {
         let bad = bad_rows((tested, usual));
-        let judged = Vec::from_iter(among(&bad, &comparison.judged).iter().map(|it| it.value));
-        if judged.len() > main.as_ref().map_or(0, |(.., values)| values.len()) {
+        let judged = among(&bad, &comparison.judged).to_vec();
+        if judged.len() > main.as_ref().map_or(0, |(.., rows)| rows.len()) {
             main = Some((tested, usual, judged));
         }
         marks.extend(bad.iter().map(|it| Point { value: usual.lost_ns(timeline, it), ..*it }));
     }
-    let (tested, usual, mut values) = main?;
+    let (tested, usual, judged) = main?;
     let series = tested.series;
     let marks = worst_of_requests(marks);
     let mut lost = Vec::from_iter(among(&marks, &comparison.judged).iter().map(|it| it.value));
@@ -213,7 +211,7 @@ fn test(
     }
     let trials = worst_of_requests(known.flat_map(|(tested, _)| tested.points).copied().collect());
     let marks = Marks::new(timeline, &marks, Trials::Of(&trials));
-    let now = percentile(&mut values, 0.5);
+    let [now] = percentiles(timeline, &judged, |point| point.value, [0.5]);
     let severity = share.sqrt().min(SEVERITY_MAX);
     let rise = marks.rise(comparison, floor.among(all_series, FEW_SERIES), severity)?;
     let symptom = Symptom::Slow {
@@ -228,10 +226,9 @@ fn test(
     let bad = bad_rows((tested, usual));
     finding.shown =
         ShownRows::of(&Marks::new(timeline, &bad, Trials::Of(tested.points)), &finding.rise);
-    let is_planned = matches!(series.measure, Measure::Calls | Measure::Waits);
     let is_new_step =
         usual.is_count && level == Level::Shifted && !is_known_step(timeline, &finding);
-    (!is_new_step && (!is_planned || takes_longer(timeline, &finding))).then_some(finding)
+    (!is_new_step && (!finding.adds_calls() || takes_longer(timeline, &finding))).then_some(finding)
 }
 
 /// Whether the call that most visits have added is one that few made in the baseline, such as the

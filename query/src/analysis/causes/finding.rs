@@ -209,6 +209,16 @@ impl Finding {
         matches!(self.symptom, Symptom::Silent { .. })
     }
 
+    /// Whether its visits make more calls, or new slow ones.
+    pub(crate) fn adds_calls(&self) -> bool {
+        matches!(self.measure(), Some(Measure::Calls | Measure::Waits))
+    }
+
+    /// Whether its limit lies among the delays, so that it lacks the shorter ones.
+    pub(crate) fn is_cut(&self) -> bool {
+        matches!(self.symptom, Symptom::Slow { limit, now, .. } if limit > now / 2)
+    }
+
     /// What it has measured, if it is a delay.
     pub(crate) fn measure(&self) -> Option<Measure> {
         if let Symptom::Slow { measure, .. } = self.symptom { Some(measure) } else { None }

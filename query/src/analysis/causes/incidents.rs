@@ -38,6 +38,14 @@ impl Incident {
     pub(crate) fn own(&self) -> impl Iterator<Item = &Finding> {
         self.findings.iter().filter(|it| it.blame.culprit == self.findings[0].blame.culprit)
     }
+
+    /// Whether it is more than delays and skipped steps.
+    pub(crate) fn may_explain_errors(&self) -> bool {
+        let has_no_error = |finding: &Finding| {
+            matches!(finding.symptom, Symptom::Slow { .. } | Symptom::MissingStep { .. })
+        };
+        !self.findings.iter().all(has_no_error)
+    }
 }
 
 /// The most harmful first, and those with only rare errors last. `findings` are ordered by score.
@@ -49,7 +57,7 @@ pub(super) fn of(timeline: &Timeline, findings: Vec<Finding>) -> Vec<Incident> {
         origins.join(at, relations.origin_in_requests(&findings[at]));
     }
     for at in all.clone() {
-        origins.join(at, (0..at).filter(|stronger| relations.is_same_fault(at, *stronger)));
+        origins.join(at, all.clone().filter(|other| relations.is_symptom_of(at, *other)));
     }
     // Only the strongest finding of a fault can make all of it follow from another one.
     for at in all.clone().rev() {

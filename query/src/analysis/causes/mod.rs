@@ -18,7 +18,6 @@ mod incidents;
 mod labels;
 mod load;
 mod names;
-mod onset;
 mod parties;
 mod relations;
 mod request;

@@ -1,22 +1,30 @@
 //! Blames a zone, a machine or a customer whose fault reaches only some services. The good rows of
 //! the other services count against its label, so each finding has first got a culprit of its own.
+//! So has that of a cache whose misses add calls in several services.
+
+use indexmap::IndexSet;
 
 use super::finding::{Blame, Culprit, Finding, Symptom};
+use super::names::Name;
 use super::rise::EVIDENCE_MIN;
 use super::rows::Measure;
 use super::timeline::{Point, Timeline};
+use crate::response::TargetKind;
 
 /// A finding is confined to a party that has this share of its bad rows.
 const CONFINED_SHARE: f64 = 0.9;
 
 /// Blames a party if like findings of several services are confined to it at the same time.
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
-    let parties = Vec::from_iter(findings.iter().map(|it| confining_parties(timeline, it)));
+    let parties = Vec::from_iter(findings.iter().map(|finding| match finding.adds_calls() {
+        true => missed_caches(timeline, finding),
+        false => confining_parties(timeline, finding),
+    }));
     for (at, own) in parties.iter().enumerate() {
         let finding = &findings[at];
         let is_alike = |other: &Finding| {
             other.service != finding.service
-                && other.measure() == finding.measure()
+                && (other.measure() == finding.measure() || finding.adds_calls())
                 && other.window().start < finding.window().end
                 && finding.window().start < other.window().end
         };
@@ -28,6 +36,23 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
             findings[at].blame = Blame { rival, ..Blame::inferred(*party) };
         }
     }
+}
+
+/// The caches that all visits with added calls have asked. A cache always has some misses, so the
+/// baseline has such visits too.
+fn missed_caches(timeline: &Timeline, finding: &Finding) -> Vec<Culprit> {
+    let Blame { version, instance, .. } = finding.blame;
+    if finding.rise.usual.marks == 0.0 || version.or(instance).is_some() {
+        return Vec::new();
+    }
+    let caches = |point: &Point| {
+        let calls = timeline.visit(point).outside_calls.iter();
+        calls.filter(|call| call.target_kind == Some(TargetKind::Cache)).map(|call| call.target)
+    };
+    let hurt = &finding.rise.hurt;
+    let of_first = IndexSet::<Name>::from_iter(hurt.iter().take(1).flat_map(caches));
+    let is_asked = |cache: &Name| hurt.iter().all(|point| caches(point).any(|it| it == *cache));
+    of_first.into_iter().filter(is_asked).map(Culprit::Target).collect()
 }
 
 /// The parties that have the bad rows of a service's own work beyond chance, the smallest first.

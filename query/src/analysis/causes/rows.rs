@@ -65,6 +65,8 @@ pub(crate) struct Series {
     /// None for all of them.
     pub(crate) operation: Name,
     pub(crate) measure: Measure,
+    /// Of an outcome. A service may fail for one caller and serve another in the same request.
+    pub(crate) caller: Name,
     /// Whether its requests have spans. A sampler changes the other ones.
     pub(crate) is_traced: bool,
 }
@@ -100,9 +102,12 @@ impl Table {
         let is_traced = request.is_traced();
         let waits = known.waits(request);
         for ((at, visit), waits_ns) in (0..).zip(&request.visits).zip(waits) {
+            let caller = visit.caller.map(|caller| request.visits[caller as usize].service);
             let mut add = |operation, measure: Measure, call, value| {
                 let is_traced = is_traced || measure.is_outcome();
-                let series = Series { service: visit.service, operation, measure, is_traced };
+                let caller = caller.filter(|_| measure == Measure::Outcome).unwrap_or_default();
+                let series =
+                    Series { service: visit.service, operation, measure, caller, is_traced };
                 let point = Point { request: number, visit: at, call, value };
                 add_point(self.series.entry(series).or_default(), point);
             };
@@ -128,7 +133,6 @@ impl Table {
                     add(Name::NONE, Measure::OutsideCall(key), Some(place), call.duration_ns);
                 }
             }
-            let caller = visit.caller.map(|caller| request.visits[caller as usize].service);
             match (visit.call, caller) {
                 (Some(call), _) if call.is_message => {
                     add(Name::NONE, Measure::Queue(call.target), None, call.gap_ns);

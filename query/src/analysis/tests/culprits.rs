@@ -215,6 +215,12 @@ fn a_callee_is_blamed_unless_it_serves_another_caller_well() {
 }
 
 #[test]
+fn good_calls_of_another_caller_count_also_within_the_failed_requests() {
+    let case = failing(500, |hop| (hop.caller, hop.callee) == ("cart", "stock"));
+    only(&case, CulpritKind::Service, "cart");
+}
+
+#[test]
 fn a_zone_is_blamed_for_the_calls_that_reach_or_leave_it() {
     let case = flooded(0, |hop| hop.way_ms += if hop.zones.contains(&1) { 200 } else { 0 });
     let cause = only(&case, CulpritKind::Zone, "z1");
@@ -279,6 +285,67 @@ fn a_consumer_is_not_blamed_for_messages_that_were_not_sent() {
         }
     });
     only(&case, CulpritKind::Service, "web");
+}
+
+#[test]
+fn a_cache_is_blamed_for_misses_in_several_services() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(12, |spans| {
+        let service = ["cart", "stock"][spans.requests as usize % 2];
+        let is_miss = random.happens(if spans.minute > 90.0 { 0.9 } else { 0.05 });
+        let end_ms = if is_miss { 90 } else { 5 };
+        let root = spans.add(None, (service, "GET /", SpanKind::SERVER), [0, end_ms], false);
+        spans.add(root, (service, "GET", SpanKind::CLIENT), [0, 1], false);
+        spans.set_attributes(&[("db.system", "redis"), ("server.address", "main")]);
+        if is_miss {
+            spans.add(root, (service, "SELECT", SpanKind::CLIENT), [1, 86], false);
+        }
+    });
+    only(&case, CulpritKind::Cache, "redis main");
+}
+
+#[test]
+fn a_callee_is_not_blamed_for_the_usual_outliers_of_more_calls() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(8, |spans| {
+        let root = spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, 0], false);
+        let mut now_ms = 0;
+        for _ in 0..if spans.minute > 90.0 { 12 } else { 1 } {
+            let time = [now_ms, now_ms + if random.happens(0.05) { 90 } else { 10 }];
+            let call = spans.add(root, ("web", "GET", SpanKind::CLIENT), time, false);
+            spans.add(call, ("stock", "GET /", SpanKind::SERVER), time, false);
+            now_ms = time[1];
+        }
+        spans.with_id(root).duration_ns = now_ms * 1_000_000;
+    });
+    only(&case, CulpritKind::Service, "web");
+}
+
+#[test]
+fn slow_work_of_one_route_does_not_follow_from_the_slow_database_of_another() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(18, |spans| {
+        let route = ["GET /a", "GET /b", "GET /c"][spans.requests as usize % 3];
+        let is_hit = random.happens(0.5) && spans.minute > 90.0;
+        let call_ms = if is_hit && route == "GET /a" { 500 } else { 8 };
+        let end_ms = call_ms + if is_hit && route == "GET /b" { 800 } else { 16 };
+        let root = spans.add(None, ("cms", route, SpanKind::SERVER), [0, end_ms], false);
+        spans.add(root, ("cms", "SELECT", SpanKind::CLIENT), [0, call_ms], false);
+        spans.set_attributes(&[("db.system", "postgresql"), ("server.address", "pg-main")]);
+    });
+    let mut culprits = Vec::from_iter(case.why().causes.into_iter().map(|cause| cause.service));
+    culprits.sort();
+    assert_eq!(culprits, ["cms", DATABASE]);
+}
+
+#[test]
+fn a_lone_service_that_fails_and_then_ends_is_one_cause() {
+    let case = Spans::of(12, |spans| {
+        if spans.minute < 100.0 {
+            spans.add(None, ("cms", "GET /", SpanKind::SERVER), [0, 20], spans.minute > 97.0);
+        }
+    });
+    assert_eq!(named(&case.why()), [("cms", CauseKind::Errors)]);
 }
 
 /// One service with three routes. From minute 90 on, `fail` gives the error of a request.

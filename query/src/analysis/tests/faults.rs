@@ -5,6 +5,7 @@ use needle_test_support::random::Random;
 
 use super::Case;
 use super::many_services::Spans;
+use crate::response::Cause;
 
 /// What `orders` does for a request.
 struct Plan {
@@ -16,6 +17,8 @@ struct Plan {
     loads: i64,
     checks: bool,
     error: Option<&'static str>,
+    version: &'static str,
+    is_recorded: bool,
 }
 
 type Fault = fn(&mut Plan);
@@ -38,8 +41,13 @@ fn case(change: impl Fn(&mut Plan)) -> Case {
             loads: 1,
             checks: true,
             error: None,
+            version: "1",
+            is_recorded: true,
         };
         change(&mut plan);
+        if !plan.is_recorded {
+            return;
+        }
         let Plan { route, way_ms, error, .. } = plan;
         let end_ms = way_ms + 60 * plan.loads + plan.own_ms;
         let root = spans.add(None, ("web", route, SpanKind::SERVER), [0, end_ms], false);
@@ -47,6 +55,7 @@ fn case(change: impl Fn(&mut Plan)) -> Case {
         let visit =
             spans.add(call, ("orders", route, SpanKind::SERVER), [way_ms, end_ms], error.is_some());
         spans.last().status_message = error.map(str::to_owned);
+        spans.set_resource(&[("service.version", plan.version)]);
         for from_ms in (0..plan.loads).map(|at| way_ms + 60 * at) {
             spans.add(visit, ("orders", "load", SpanKind::CLIENT), [from_ms, from_ms + 60], false);
         }
@@ -57,10 +66,11 @@ fn case(change: impl Fn(&mut Plan)) -> Case {
 }
 
 #[track_caller]
-fn check(faults: usize, change: impl Fn(&mut Plan)) {
+fn check(faults: usize, change: impl Fn(&mut Plan)) -> Vec<Cause> {
     let causes = case(change).why().causes;
     let services = Vec::from_iter(causes.iter().map(|cause| cause.service.as_str()));
     assert_eq!(services, vec!["orders"; faults], "{causes:#?}");
+    causes
 }
 
 #[test]
@@ -110,8 +120,49 @@ fn two_slow_operations_are_one_cause_only_if_they_begin_together() {
 
 #[test]
 fn a_delay_that_grows_and_ends_in_errors_is_one_cause() {
-    check(1, |plan| {
-        plan.own_ms += (30.0 * (plan.minute - 70.0).max(0.0)) as i64;
-        plan.error = (plan.minute > 105.0 && plan.lot < 0.5).then_some("heap space");
+    let causes = check(1, |plan| {
+        if plan.minute > 105.0 && plan.lot < 0.5 {
+            plan.error = Some("heap space");
+        } else {
+            plan.own_ms += (30.0 * (plan.minute - 70.0).max(0.0)) as i64;
+        }
     });
+    assert!(causes[0].summary.contains("heap space"), "{causes:#?}");
+}
+
+#[test]
+fn faults_of_two_operations_are_one_cause_only_if_one_release_has_both() {
+    for (faults, version, fault) in [(2, "1", SLOW_WAY), (2, "1", ERROR), (1, "2", ERROR)] {
+        check(faults, |plan| {
+            if plan.minute > 90.0 {
+                plan.version = version;
+                if plan.route == "GET /a" { fault(plan) } else { SLOW_WORK(plan) }
+            }
+        });
+    }
+}
+
+#[test]
+fn the_end_of_all_records_joins_no_earlier_faults() {
+    let case = case(|plan| {
+        plan.is_recorded = plan.minute < 100.0;
+        if plan.minute > 90.0 {
+            [SLOW_WORK, MORE_CALLS, ERROR][(3.0 * plan.lot) as usize](plan);
+        }
+    });
+    let mut services = Vec::from_iter(case.why().causes.into_iter().map(|cause| cause.service));
+    services.sort();
+    assert_eq!(services, ["orders", "orders", "orders", "web"]);
+}
+
+#[test]
+fn the_number_of_hurt_requests_is_an_estimate_if_some_usually_have_the_symptom() {
+    for usual_share in [0.0, 0.05] {
+        let case = case(|plan| {
+            if plan.lot < if plan.minute > 90.0 { 0.6 } else { usual_share } {
+                SLOW_WORK(plan);
+            }
+        });
+        assert_eq!(case.why().causes[0].is_estimate, usual_share > 0.0);
+    }
 }

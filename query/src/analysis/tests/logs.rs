@@ -3,7 +3,7 @@
 use needle_storage::model::{CommonFields, Log, Record, Severity, Value};
 
 use super::Case;
-use crate::response::Cause;
+use crate::response::{Cause, CulpritKind};
 use crate::tests::test_shop::at_minute;
 
 /// The only cause, if each second request fails with an error from minute 90 on, before its call.
@@ -40,5 +40,28 @@ fn cause_of(error: &str) -> Cause {
 fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
     assert_eq!(cause_of("disk is full").service, "edge");
     assert_eq!(cause_of("dial tcp stock:8080: connection refused").service, "stock");
-    assert_eq!(cause_of("dial tcp pg-main:5432: connection refused").service, "pg-main");
+    let culprit = cause_of("dial tcp pg-main:5432: connection refused").culprit.unwrap();
+    assert_eq!((culprit.kind, culprit.name.as_str()), (CulpritKind::Database, "pg-main"));
+    assert_eq!(cause_of("call to stock failed: connection refused").service, "stock");
+    assert_eq!(cause_of("item is out of stock").service, "edge");
+}
+
+#[test]
+fn one_new_reason_in_several_services_is_one_cause() {
+    const FULL: &str = "too many clients";
+    for (errors, causes) in [([FULL, FULL], 1), ([FULL, "no template with that name"], 2)] {
+        let log = |number: usize| {
+            let common = CommonFields {
+                time: at_minute(number as f64 / 10.0),
+                service: ["cart", "mail"][number % 2].to_owned(),
+                request_ids: vec![format!("req-7f3a9c1e-{number}")],
+                ..CommonFields::default()
+            };
+            let severity = if number < 900 { Severity::INFO } else { Severity::ERROR };
+            let text = if number < 900 { "done" } else { errors[number % 2] };
+            let body = Some(Value::String(text.to_owned()));
+            Record::Log(Log { common, severity, body, ..Log::default() })
+        };
+        assert_eq!(Case::with(&Vec::from_iter((0..1_200).map(log))).why().causes.len(), causes);
+    }
 }

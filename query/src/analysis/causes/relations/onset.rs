@@ -1,13 +1,16 @@
 //! Tells whether two findings have beginnings of their own.
 
-use super::finding::Finding;
-use super::rows::percentile;
-use super::timeline::{Point, Timeline};
+use crate::analysis::causes::finding::Finding;
+use crate::analysis::causes::rise::EVIDENCE_MIN;
+use crate::analysis::causes::rows::percentile;
+use crate::analysis::causes::timeline::{Point, Timeline};
 
 /// Findings begin together if their first requests are at most this far apart.
 pub(super) const TOGETHER_NS: i64 = 120_000_000_000;
 /// The time between two beginnings is no chance if each finding hurts so many requests in as long.
 const APART_REQUESTS_MIN: f64 = 10.0;
+/// A weaker finding has no certain beginning.
+const APART_EVIDENCE_MIN: f64 = 2.0 * EVIDENCE_MIN;
 
 /// The time from the beginning of one finding to that of another.
 fn distance_ns(timeline: &Timeline, one: &Finding, other: &Finding) -> i64 {
@@ -27,13 +30,14 @@ pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding) -> b
         let length_ns = timeline.time(last.request).since(timeline.time(first.request));
         let added = finding.rise.hurt.len() as f64 * finding.rise.added_share();
         added * (distance_ns as f64 / length_ns as f64).min(1.0) >= APART_REQUESTS_MIN
+            && finding.rise.evidence >= APART_EVIDENCE_MIN
             && !grows(finding)
     };
     distance_ns > TOGETHER_NS && is_clear(one) && is_clear(other)
 }
 
 /// Whether the last quarter of the requests of a delay loses half as much again as the first.
-fn grows(finding: &Finding) -> bool {
+pub(super) fn grows(finding: &Finding) -> bool {
     let hurt = &finding.rise.hurt;
     let quarter = hurt.len().div_ceil(4);
     let lost_ns = |points: &[Point]| {

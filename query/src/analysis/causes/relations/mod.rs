@@ -1,16 +1,19 @@
 //! Tells which findings belong to one fault.
 //!
-//! A finding may only *follow* from one with another culprit. Findings with one culprit are one
-//! fault, unless they begin apart, or show different [`Aspect`]s of it in different requests.
+//! A finding may only *follow* from one with another culprit. [`same_fault`] joins the findings of
+//! one culprit.
+
+mod onset;
+mod same_fault;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use needle_storage::model::UnixNanos;
 
+use self::onset::TOGETHER_NS;
 use super::finding::{Culprit, Finding, Symptom};
 use super::names::Name;
-use super::onset::{self, TOGETHER_NS};
-use super::request::{Failure, FailureKind};
+use super::request::Failure;
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
 
@@ -22,21 +25,12 @@ const FILLING_SHARE: f64 = 0.25;
 const SILENT_TOGETHER_MIN: usize = 3;
 /// A rare error in fewer requests is a part of any incident of its time.
 const RARE_APART_MIN: usize = 3;
+/// Errors have one reason if they end with so many equal words. A shorter one must be equal as a
+/// whole, and have the least number of words.
+const REASON_WORDS: usize = 5;
+const REASON_WORDS_MIN: usize = 3;
 /// What errors say about a call.
 const CALL_WORDS: [&str; 5] = ["conn", "upstream", "unavailable", "request", "call"];
-
-/// What a finding says about a service.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Aspect {
-    /// Its work or its calls take longer. A process that pauses or lacks CPU shows both.
-    Speed,
-    AddedCalls,
-    SkippedSteps,
-    /// Its own code fails.
-    Results,
-    /// It falls behind, times out, turns requests away or is gone. Any fault may end in that.
-    Capacity,
-}
 
 pub(super) struct Relations<'a> {
     timeline: &'a Timeline,
@@ -104,6 +98,12 @@ impl<'a> Relations<'a> {
             }
             (Symptom::MissingStep { .. } | Symptom::Unanswered, Symptom::Errors { .. }) => true,
             (Symptom::MissingStep { .. }, Symptom::MissingStep { .. }) => is_below,
+            // More calls meet more of the usual outliers of their callee.
+            (Symptom::Slow { .. }, _) if origin.adds_calls() => {
+                request.above(point.visit).any(|it| it == other.visit)
+                    && finding.added() < 0.75 * origin.added()
+                    && point.value / 2 <= other.value
+            }
             _ => false,
         }
     }
@@ -135,6 +135,7 @@ impl<'a> Relations<'a> {
                         false => is_error(origin) && origin.rise.began < finding.rise.began,
                     }
             }
+            _ if other < at && is_together && self.log_same_reason(finding, origin) => true,
             _ if !self.waits(finding) => false,
             _ => origin.blame.load.is_some() || is_together && self.shares_delay(finding, origin),
         }
@@ -155,6 +156,24 @@ impl<'a> Relations<'a> {
         let mut visits = origin.spared.iter().flat_map(|point| &timeline.request(point).visits);
         finding.failure(timeline).is_some_and(is_of_call)
             || visits.any(|it| it.service == finding.service)
+    }
+
+    /// Whether services that only log end their errors with the same words, which are then those of
+    /// a system that both use.
+    fn log_same_reason(&self, one: &Finding, other: &Finding) -> bool {
+        let timeline = self.timeline;
+        let reasons = |finding: &Finding| -> HashSet<Vec<&str>> {
+            let is_logged = |point: &&Point| {
+                finding.blame.culprit == Culprit::Service(finding.service)
+                    && finding.failure_at(timeline, point).is_some()
+                    && !timeline.visit(point).is_span
+            };
+            let example = finding.rise.hurt.get(finding.rise.hurt.len() / 2).filter(is_logged);
+            let failures = example.into_iter().flat_map(|point| timeline.failures(point));
+            let texts = failures.map(|failure| timeline.names.text(failure.statement));
+            texts.map(|text| text.rsplit(' ').take(REASON_WORDS).collect()).collect()
+        };
+        reasons(one).intersection(&reasons(other)).any(|words| words.len() >= REASON_WORDS_MIN)
     }
 
     fn are_many_silent(&self) -> bool {
@@ -215,11 +234,24 @@ impl<'a> Relations<'a> {
                 matches!(finding.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
             let is_long = is_error(origin) || lost_ns(origin) >= FILLING_SHARE * lost_ns(finding);
             is_queue
-                || !is_on_the_way && is_long && origin.added() >= FILLING_SHARE * finding.added()
+                || !is_on_the_way
+                    && is_long
+                    && !self.is_work_apart(finding, origin)
+                    && origin.added() >= FILLING_SHARE * finding.added()
         } else {
             let is_short = !is_error(finding) && lost_ns(finding) < FILLING_SHARE * lost_ns(origin);
             is_short && self.is_called_by(finding, origin.blame.culprit)
         }
+    }
+
+    /// Whether the own work of a service is slow only in other requests than those of an origin.
+    /// A full pool would also delay the requests that have filled it.
+    fn is_work_apart(&self, finding: &Finding, origin: &Finding) -> bool {
+        let beside = origin.rise.hurt.iter().flat_map(|point| &self.by_request[&point.request]);
+        let mut culprits = beside.map(|(_, at)| self.findings[*at].blame.culprit);
+        finding.measure() == Some(Measure::OwnTime)
+            && finding.rise.hurt.iter().all(|point| self.timeline.visit(point).is_span)
+            && culprits.all(|culprit| culprit != finding.blame.culprit)
     }
 
     fn has_several_users(&self, culprit: Culprit) -> bool {
@@ -279,98 +311,5 @@ impl<'a> Relations<'a> {
             }
             _ => false,
         }
-    }
-
-    /// Whether two findings with one culprit are due to one fault of it.
-    pub(super) fn is_same_fault(&self, at: usize, other: usize) -> bool {
-        let [one, two] = [at, other].map(|at| &self.findings[at]);
-        if one.blame.culprit != two.blame.culprit {
-            return false;
-        }
-        let is_of_service = matches!(one.blame.culprit, Culprit::Service(_));
-        let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
-        let has_one_fault = !is_of_service || is_process(one) && is_process(two);
-        let later = if one.rise.began > two.rise.began { one } else { two };
-        let aspects = [one, two].map(|finding| self.aspect(finding));
-        if !has_one_fault
-            && self.aspect(later) != Aspect::Capacity
-            && aspects != [Aspect::Results; 2]
-            && onset::is_apart(self.timeline, one, two)
-        {
-            return false;
-        }
-        let is_shared =
-            |point: &&Point| self.by_request[&point.request].iter().any(|it| it.1 == other);
-        let shared = one.rise.hurt.iter().filter(is_shared).count();
-        if shared > 0 && 2 * shared >= one.rise.hurt.len().min(two.rise.hurt.len()) {
-            return true;
-        }
-        let is_release = one.blame.version.is_some() && two.blame.version.is_some();
-        match (one.symptom, two.symptom) {
-            _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
-            _ if one.is_silence() != two.is_silence() && self.are_many_silent() => {
-                onset::is_together(self.timeline, one, two)
-            }
-            _ if has_one_fault => true,
-            (
-                Symptom::Errors { statement: Some(first), .. },
-                Symptom::Errors { statement: Some(second), .. },
-            ) => {
-                self.waits(one) && self.waits(two)
-                    || self.is_of_calls(one) && self.is_of_calls(two)
-                    || self.are_alike(first, second)
-                    || self.share_operation(one, two) && onset::is_together(self.timeline, one, two)
-            }
-            (Symptom::Errors { .. }, Symptom::Slow { .. })
-            | (Symptom::Slow { .. }, Symptom::Errors { .. }) => {
-                self.waits(one) && self.waits(two)
-                    || self.share_operation(one, two)
-                        && (is_release || self.turns_away(one) || self.turns_away(two))
-            }
-            _ => is_release || aspects[0] == aspects[1] || aspects.contains(&Aspect::Capacity),
-        }
-    }
-
-    fn aspect(&self, finding: &Finding) -> Aspect {
-        match finding.symptom {
-            Symptom::Slow { measure: Measure::Calls | Measure::Waits, .. } => Aspect::AddedCalls,
-            Symptom::Slow { measure: Measure::Queue(_), .. } => Aspect::Capacity,
-            Symptom::Slow { .. } => Aspect::Speed,
-            Symptom::MissingStep { callee, .. } if callee != finding.blame.culprit.name() => {
-                Aspect::SkippedSteps
-            }
-            Symptom::Errors { .. } if !self.waits(finding) && !self.turns_away(finding) => {
-                Aspect::Results
-            }
-            _ => Aspect::Capacity,
-        }
-    }
-
-    /// Whether the errors of a finding are requests that a service has not taken on.
-    fn turns_away(&self, finding: &Finding) -> bool {
-        finding.failure(self.timeline).is_some_and(|failure| {
-            failure.kind == FailureKind::OfCaller || failure.code.is_some_and(|code| code > 500)
-        })
-    }
-
-    fn is_of_calls(&self, finding: &Finding) -> bool {
-        let mut hurt = finding.rise.hurt.iter();
-        hurt.any(|point| point.call.is_some() || self.timeline.visit(point).is_unanswered)
-    }
-
-    /// Whether two messages have half of their words in common.
-    fn are_alike(&self, one: Name, other: Name) -> bool {
-        let [one, other] = [one, other]
-            .map(|it| HashSet::<&str>::from_iter(self.timeline.names.text(it).split(' ')));
-        2 * one.intersection(&other).count() > one.len().min(other.len())
-    }
-
-    /// Whether the hurt visits of two findings may have an operation in common.
-    fn share_operation(&self, one: &Finding, other: &Finding) -> bool {
-        let [one, other] = [one, other].map(|finding| {
-            let visits = finding.rise.hurt.iter().map(|point| self.timeline.visit(point));
-            HashSet::<Name>::from_iter(visits.map(|visit| visit.operation))
-        });
-        !one.is_disjoint(&other) || one.contains(&Name::NONE) || other.contains(&Name::NONE)
     }
 }
