@@ -1,6 +1,6 @@
 //! Turns rows and causes into findings, and bounds their number.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
 use needle_storage::model::UnixNanos;
@@ -152,20 +152,12 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Adds the causes of the rule's window. The oldest cause of a service has only that group.
+    /// Adds the causes of the rule's window.
     pub(super) fn add_causes(&mut self, causes: Vec<Cause>) {
         let rule = self.rule;
-        let names = label_names(rule, ["service", "kind", "operation"].into_iter());
-        let age = |at: usize| (causes[at].began, &causes[at].operation, at);
-        for (at, cause) in causes.iter().enumerate() {
-            let operation = cause.operation.clone().unwrap_or_default();
-            let groups = [cause.service.clone(), needle_api::name_of(cause.kind), operation];
-            let is_older =
-                |other: usize| causes[other].service == cause.service && age(other) < age(at);
-            // An alert keeps its labels when the older one has ended.
-            let is_known = self.known.contains(&self.labels(names.iter().zip(&groups)));
-            let count = if is_known || (0..causes.len()).any(is_older) { groups.len() } else { 1 };
-            self.add(names.iter().zip(&groups).take(count), |labels| Finding {
+        let names = label_names(rule, ["service", "kind", "operation", "number"].into_iter());
+        for (cause, groups) in causes.iter().zip(self.groups_of(&causes, &names)) {
+            self.add(names.iter().zip(&groups), |labels| Finding {
                 values: Labels::from([("requests".to_owned(), cause.requests.to_string())]),
                 records: records_of(cause),
                 cause: Some(cause.clone()),
@@ -177,6 +169,33 @@ impl<'a> Collector<'a> {
                 )
             });
         }
+    }
+
+    /// The values that tell each cause from the others. The oldest cause of a service has only that
+    /// service. Causes with the same kind and operation get a number.
+    fn groups_of(&self, causes: &[Cause], names: &[String]) -> Vec<Vec<String>> {
+        let is_known =
+            |groups: &[String]| self.known.contains(&self.labels(names.iter().zip(groups)));
+        let mut all = Vec::from_iter(causes.iter().map(|cause| {
+            let operation = cause.operation.clone().unwrap_or_default();
+            vec![cause.service.clone(), needle_api::name_of(cause.kind), operation]
+        }));
+        let mut by_age = Vec::from_iter(0..causes.len());
+        by_age.sort_by_key(|at| (causes[*at].began, &causes[*at].operation));
+        let mut services = HashSet::new();
+        let mut counts: HashMap<Vec<String>, usize> = HashMap::new();
+        for at in by_age {
+            // An alert keeps its labels when the older one has ended.
+            let has_twin = all.iter().filter(|other| **other == all[at]).count() > 1;
+            let was_younger = is_known(&all[at]) && !(has_twin && is_known(&all[at][..1]));
+            if services.insert(&causes[at].service) && !was_younger {
+                all[at].truncate(1);
+            }
+            let count = counts.entry(all[at].clone()).or_default();
+            *count += 1;
+            all[at].extend((*count > 1).then(|| count.to_string()));
+        }
+        all
     }
 
     fn labels<'t>(&self, groups: impl Iterator<Item = (&'t String, &'t String)>) -> Labels {

@@ -221,6 +221,46 @@ fn two_faults_of_one_service_are_two_alerts_and_each_alert_has_the_cause_of_its_
 }
 
 #[test]
+fn causes_of_one_kind_and_operation_each_keep_an_alert() {
+    for errors_from in [105.0, 120.0] {
+        let faults = |it: &mut Fate| {
+            it.route = "POST /order";
+            it.of("cart").step = Some("check");
+            match (4.0 * it.lot) as u8 {
+                0 if it.minute > errors_from => it.of("cart").status = Some(500),
+                1 if it.minute > 111.0 => it.of("cart").queries = 90,
+                2 if it.minute > 111.0 => it.of("cart").step = None,
+                _ => {}
+            }
+        };
+        let store = TestStore::of_records(&shop::records(1, &|_| 24.0, &faults));
+        let rule = rule("", "why = true");
+        let mut state = RuleState::new(&rule);
+        let [first, next] = [115.0, 115.5].map(|minute| {
+            step(&store, &rule, &mut state, at_minute(minute));
+            BTreeSet::from_iter(state.alerts.iter().map(|alert| alert.labels.clone()))
+        });
+        assert_eq!(first.len(), 2 + usize::from(errors_from < 115.0), "{:#?}", state.alerts);
+        assert_eq!(first, next);
+    }
+}
+
+#[test]
+fn a_delay_is_not_the_cause_of_usual_errors() {
+    let faults = |it: &mut Fate| {
+        it.of("cart").status = Some(500).filter(|_| it.lot < 0.2);
+        it.of("cart").own_ms += if it.minute > 110.0 { 9_000.0 } else { 0.0 };
+    };
+    let store = TestStore::of_records(&shop::records(1, &|_| 10.0, &faults));
+    for (query, kind) in [("status:error", None), ("duration>5s", Some("slow"))] {
+        let rule = rule(query, "");
+        let mut state = RuleState::new(&rule);
+        step(&store, &rule, &mut state, at_minute(115.0));
+        assert_eq!(state.alerts[0].cause().map(|cause| cause.kind.as_str()), kind, "{query}");
+    }
+}
+
+#[test]
 fn the_preview_equals_the_evaluations_one_by_one() {
     let mut random = Random::of(1, 0);
     let mut row = |_| error(random.below(600), ["till", "shelf"][random.below(2) as usize]);
