@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::causes::{self, Finding, Incident, Measure, Name, Point, Symptom, Timeline};
+use super::causes::{self, Call, Finding, Incident, Measure, Name, Point, Symptom, Timeline};
 use super::error_text;
 use super::evidence::Piece;
 use super::fields::Examples;
@@ -30,11 +30,13 @@ pub(super) fn cause(
         sentences::finding(timeline, finding, example)
     };
     let mut summary = sentences::cause(timeline, incident, kind, &sentence(first));
-    // A delay may have more evidence than the failures that come with it.
-    if first.measure().is_some() {
-        let error = incident.own().find(|finding| finding.failure(timeline).is_some());
-        summary.extend(error.map(|error| format!(" {}", sentence(error))));
-    }
+    // The strongest evidence need not be that of the worst symptom.
+    let error = incident.own().find(|finding| finding.failure(timeline).is_some());
+    let silence = incident.own().find(|finding| finding.is_silence());
+    let work = incident.own().find(|finding| finding.measure() == Some(Measure::OwnTime));
+    let others =
+        [work, error, silence].into_iter().flatten().filter(|other| !std::ptr::eq(*other, first));
+    summary.extend(others.map(|other| format!(" {}", sentence(other))));
     let summary_of = |piece: &Piece<'_>| match piece.finding {
         Some(finding) => sentence(finding),
         None => sentences::lead(timeline, incident, kind).unwrap_or_default(),
@@ -114,10 +116,12 @@ fn evidence(
 fn culprit(timeline: &Timeline, incident: &Incident, culprit: causes::Culprit) -> Culprit {
     let text = |name: Name| name.is_some().then(|| timeline.names.text(name).to_owned());
     let points = incident.findings.iter().flat_map(|finding| &finding.rise.hurt);
+    let is_to_culprit = |call: &&Call| causes::Culprit::Target(call.target) == culprit;
+    let mut of_visits = points.clone().flat_map(|point| &timeline.visit(point).outside_calls);
     let calls = points.filter_map(|it| timeline.call(it).or(timeline.visit(it).call.as_ref()));
-    let calls =
-        Vec::from_iter(calls.filter(|call| causes::Culprit::Target(call.target) == culprit));
-    let kind = match (culprit, calls.first().and_then(|call| call.target_kind)) {
+    let calls = Vec::from_iter(calls.filter(is_to_culprit));
+    let example = calls.first().copied().or_else(|| of_visits.find(is_to_culprit));
+    let kind = match (culprit, example.and_then(|call| call.target_kind)) {
         (causes::Culprit::Service(_), _) => CulpritKind::Service,
         (causes::Culprit::Zone(_), _) => CulpritKind::Zone,
         (causes::Culprit::Machine(_), _) => CulpritKind::Machine,
@@ -127,7 +131,6 @@ fn culprit(timeline: &Timeline, incident: &Incident, culprit: causes::Culprit) -
         (_, Some(TargetKind::Database)) => CulpritKind::Database,
         (_, Some(TargetKind::Cache)) => CulpritKind::Cache,
         (_, Some(TargetKind::Model)) => CulpritKind::Model,
-        (_, None) if incident.findings[0].adds_calls() => CulpritKind::Cache,
         (_, None) => error_text::kind_of_host(timeline.names.text(culprit.name())),
         _ => CulpritKind::Partner,
     };

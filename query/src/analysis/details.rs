@@ -33,9 +33,6 @@ pub(super) const COLUMNS: [&str; 11] = [
 
 /// Request Timeout, Gateway Timeout (RFC 9110) and Too Many Requests (RFC 6585).
 const OVERLOAD_CODES: [u16; 3] = [408, 504, 429];
-/// What errors say about a wait that was too long, or about a limit.
-const OVERLOAD_WORDS: [&str; 6] =
-    ["timeout", "timed out", "deadline", "too many", "exhausted", "pool"];
 
 /// What an attribute says.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -237,7 +234,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                 sign,
                 code,
                 is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code))
-                    || OVERLOAD_WORDS.iter().any(|word| lower.contains(word)),
+                    || error_text::mentions_overload(&lower),
                 is_fatal: false,
                 is_new: self.new_errors.contains(&view.record_id(row)),
                 record: (view.record_id(row), view.time(row)),

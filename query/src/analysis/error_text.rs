@@ -26,10 +26,24 @@ static HOST: LazyLock<Regex> = LazyLock::new(|| {
         .expect("a constant expression")
 });
 
-static NO_ANSWER: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new("(?i)conn(ection )?(refused|reset)|unreachable|timed out|timeout|deadline")
-        .expect("a constant expression")
-});
+/// What errors say about a call, about a peer that is gone, about a long wait, and about a limit.
+const CALL_WORDS: &[&str] = &["conn", "upstream", "unavailable", "request", "call"];
+const REFUSAL_WORDS: &[&str] =
+    &["connection refused", "connrefused", "connection reset", "connreset", "unreachable"];
+const TIMEOUT_WORDS: &[&str] = &["timeout", "timed out", "deadline"];
+const LIMIT_WORDS: &[&str] = &["too many", "exhausted", "pool"];
+
+fn mentions(lowercase: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| lowercase.contains(word))
+}
+
+pub(super) fn mentions_call(lowercase: &str) -> bool {
+    mentions(lowercase, CALL_WORDS)
+}
+
+pub(super) fn mentions_overload(lowercase: &str) -> bool {
+    mentions(lowercase, TIMEOUT_WORDS) || mentions(lowercase, LIMIT_WORDS)
+}
 
 /// The error that a structured log has beside its message, as in `"error": "disk is full"`.
 pub(super) fn reason(record: &Record) -> Option<&str> {
@@ -59,7 +73,9 @@ pub(super) fn kind_of_host(host: &str) -> CulpritKind {
 
 /// The words of a text that says that a call got no answer. One of them may name the callee.
 pub(super) fn words_of_failed_call(text: &str) -> impl Iterator<Item = &str> {
-    let text = if NO_ANSWER.is_match(text) { text } else { "" };
+    let lowercase = text.to_lowercase();
+    let is_unanswered = mentions(&lowercase, REFUSAL_WORDS) || mentions(&lowercase, TIMEOUT_WORDS);
+    let text = if is_unanswered { text } else { "" };
     text.split(|it: char| !it.is_alphanumeric() && !"-_/".contains(it)).filter(|it| !it.is_empty())
 }
 

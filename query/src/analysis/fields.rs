@@ -2,13 +2,14 @@
 //! requests apart.
 
 use std::collections::HashMap;
+use std::mem::discriminant;
 use std::sync::Arc;
 
 use needle_storage::model::{Record, RecordId};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, DerivedRow, ReadError, RecordSets};
 
-use super::causes::{Culprit, Incident, Measure, Point, RecordKey, Symptom, Timeline};
+use super::causes::{Culprit, Finding, Incident, Measure, Point, RecordKey, Symptom, Timeline};
 use super::scope::is_outcome_key;
 use crate::journey::bulk::BulkReader;
 use crate::response::CauseField;
@@ -40,6 +41,37 @@ pub(super) fn examples(
     Ok(found.records.into_iter().map(|record| (record.common().record_id, record)).collect())
 }
 
+/// The requests of all findings of an incident that have the same kind of rows as the first.
+struct Compared {
+    hurt: Vec<Point>,
+    spared: Vec<Point>,
+    earlier: Vec<Point>,
+}
+
+impl Compared {
+    fn of(incident: &Incident) -> Compared {
+        let rows = |it: &Finding| {
+            let is_call = it.rise.hurt.first().is_some_and(|point| point.call.is_some());
+            (discriminant(&it.symptom), it.measure(), is_call, it.is_on_the_way())
+        };
+        let all = |points_of: fn(&Finding) -> &[Point]| {
+            let alike = incident.own().filter(|it| rows(it) == rows(&incident.findings[0]));
+            let mut points = Vec::from_iter(alike.flat_map(points_of).copied());
+            points.sort_by_key(|point| point.request);
+            points.dedup_by_key(|point| point.request);
+            points
+        };
+        let hurt = all(|finding| &finding.rise.hurt);
+        let earlier = all(|finding| &finding.earlier);
+        let mut spared = all(|finding| &finding.spared);
+        spared.retain(|point| hurt.binary_search_by_key(&point.request, |it| it.request).is_err());
+        if spared.is_empty() {
+            spared.clone_from(&earlier);
+        }
+        Compared { hurt, spared, earlier }
+    }
+}
+
 /// The values that the hurt requests have far more often than others: in the record of the culprit,
 /// or in the first record of the request, which often names the customer.
 pub(super) fn telling(
@@ -49,14 +81,14 @@ pub(super) fn telling(
     coverage: &mut Coverage,
 ) -> Result<Vec<CauseField>, ReadError> {
     let finding = &incident.findings[0];
-    let service = match finding.blame.culprit {
-        Culprit::Service(service) => service,
-        _ => finding.service,
-    };
     let is_unanswered = finding.rise.hurt.iter().any(|point| timeline.visit(point).is_unanswered);
     let visits = |point: &Point| &timeline.request(point).visits;
     let of_culprit = |point: &Point| {
         let visit = timeline.visit(point);
+        let service = match finding.blame.culprit {
+            Culprit::Service(service) => service,
+            _ => visit.service,
+        };
         if let Some(call) = timeline.call(point).filter(|_| visit.service == service) {
             return Some(call.record);
         }
@@ -72,15 +104,16 @@ pub(super) fn telling(
     };
     let of_entry =
         |point: &Point| Some(visits(point)[0].record).filter(|it| Some(*it) != of_culprit(point));
+    let Compared { hurt, spared, earlier } = Compared::of(incident);
     let mut fields: Vec<CauseField> = Vec::new();
     let is_compared: fn(&str) -> bool = |key| !is_outcome_key(key);
     // After a release, the spared requests of the same time have the new version too.
     for (record_of, others, is_compared) in [
-        (&of_culprit as &dyn Fn(&Point) -> Option<RecordKey>, &finding.spared, is_compared),
-        (&of_entry, &finding.spared, is_compared),
-        (&of_culprit, &finding.earlier, is_release_key),
+        (&of_culprit as &dyn Fn(&Point) -> Option<RecordKey>, &spared, is_compared),
+        (&of_entry, &spared, is_compared),
+        (&of_culprit, &earlier, is_release_key),
     ] {
-        let sides = [&finding.rise.hurt, others];
+        let sides = [&hurt, others];
         if sides.iter().any(|points| points.is_empty()) {
             continue;
         }

@@ -78,9 +78,8 @@ impl Totals {
 /// Whether the delays of a finding go on below its limit.
 fn lacks_delays(finding: &Finding) -> bool {
     let Symptom::Slow { limit, .. } = finding.symptom else { return false };
-    finding.is_cut()
-        && !finding.adds_calls()
-        && finding.shown.good.iter().any(|point| point.value > limit / 2)
+    let has_near = finding.shown.good.iter().any(|point| point.value > limit / 2);
+    !finding.adds_calls() && (finding.grows() || finding.is_cut() && has_near)
 }
 
 /// The requests that the queries have found. None if a hurt request of the sample is missing.

@@ -21,6 +21,8 @@ use super::timeline::{Point, Timeline};
 
 /// A label explains a finding if it has this share of the bad rows.
 const EXPLAINED_SHARE: f64 = 0.6;
+/// A fault in the connection of a caller hits at least this share of its statements to a target.
+const STATEMENTS_SHARE_MIN: f64 = 0.8;
 /// The rows of a request are not independent, so only this share of the evidence counts.
 const TRUST: f64 = 0.5;
 /// A cost also takes this share of the evidence, because no real fault has one exact rate.
@@ -115,8 +117,8 @@ struct Tally {
     expected: f64,
     /// The logarithm of their likelihood with the usual shares.
     usual_likelihood: f64,
-    /// The rows of each party, for a shared label.
-    parties: ByKey<Name, Share>,
+    /// The rows of each party of the label, and of each operation if it is a whole service.
+    parties: ByKey<(Name, Name), Share>,
 }
 
 impl Tally {
@@ -125,12 +127,14 @@ impl Tally {
         if has_risen { (self.rows.log_likelihood() - self.usual_likelihood).max(0.0) } else { 0.0 }
     }
 
-    /// How many parties are hit, and how many have enough rows to show it.
-    fn spread(&self) -> (usize, usize) {
+    /// The share that is hit of the parties with enough rows to show it. None if only one is hit.
+    fn spread(&self) -> Option<f64> {
         let share = self.rows.value();
         let is_hit = |rows: &Share| rows.marks >= 1.5 && rows.value() >= share / 4.0;
         let tested = self.parties.values().filter(|it| is_hit(it) || it.trials * share >= 2.0);
-        (self.parties.values().filter(|it| is_hit(it)).count(), tested.count())
+        let hit = self.parties.iter().filter(|(_, rows)| is_hit(rows));
+        let hit = Vec::from_iter(hit.map(|((party, _), _)| party));
+        hit.iter().any(|party| *party != hit[0]).then(|| hit.len() as f64 / tested.count() as f64)
     }
 }
 
@@ -214,19 +218,25 @@ impl Question<'_> {
         let mut labels = Labels::new(timeline);
         for point in rows {
             labels.read(self.side, series.measure, point);
-            if winners.iter().any(|winner| labels.has(winner)) {
+            let is_bad = is_bad(point);
+            // A faulty instance without this symptom shows that another one has its own fault.
+            let takes = |it: &Label| is_bad || !matches!(it.narrowed, Narrowed::Instance(_));
+            if winners.iter().any(|winner| takes(winner) && labels.has(winner)) {
                 continue;
             }
             let weight = timeline.weight(point) / unit;
-            let is_bad = is_bad(point);
             let row = Share { marks: if is_bad { weight } else { 0.0 }, trials: weight };
             for (label, party) in &labels.found {
                 let Some(tally) = tallies.get_mut(label) else { continue };
                 tally.rows += row;
                 tally.expected += weight * usual;
                 tally.usual_likelihood += weight * likelihoods[usize::from(is_bad)];
-                if label.is_shared() {
-                    *tally.parties.entry(*party).or_default() += row;
+                if label.is_shared() || matches!(label.part, Part::CallsTo(_)) {
+                    let is_whole =
+                        matches!((label.culprit, label.part), (Culprit::Service(_), Part::All));
+                    let operation =
+                        if is_whole { timeline.visit(point).operation } else { Name::NONE };
+                    *tally.parties.entry((*party, operation)).or_default() += row;
                 }
             }
         }
@@ -245,10 +255,19 @@ impl Question<'_> {
         let is_alike = series.measure == Measure::Outcome
             || series.measure.is_outcome() && self.side == Side::Way;
         let is_rejection = self.failure()?.is_rejection();
+        // Another error in the work of the same service may have another culprit.
+        let is_own_work = self.side == Side::Work && series.service == self.finding.service;
+        let message = match self.finding.symptom {
+            Symptom::Errors { statement, .. } if is_own_work => statement,
+            _ => None,
+        };
+        let names = &self.timeline.names;
         is_alike.then_some(Box::new(move |point| {
             let mut failures = self.timeline.failures(point).iter();
             failures.any(|it| {
-                side_of_failure(point, it) == self.side && it.is_rejection() == is_rejection
+                side_of_failure(point, it) == self.side
+                    && it.is_rejection() == is_rejection
+                    && message.is_none_or(|own| names.are_alike(own, it.statement))
             })
         }))
     }
@@ -258,12 +277,13 @@ impl Question<'_> {
         self.finding.failure(self.timeline)
     }
 
-    /// None for a shared label that is no more than one of its parties.
+    /// None for a label that is no more than some of its parties.
     fn score(&self, label: &Label, tally: &Tally) -> Option<Score> {
         let mut evidence = TRUST * tally.evidence();
         if label.is_shared() {
-            let (hit, tested) = Some(tally.spread()).filter(|(hit, _)| *hit >= 2)?;
-            evidence *= hit as f64 / tested as f64;
+            evidence *= tally.spread()?;
+        } else if tally.spread().is_some_and(|share| share < STATEMENTS_SHARE_MIN) {
+            return None;
         }
         Some(Score { evidence, cost: self.cost(label) })
     }

@@ -137,22 +137,8 @@ pub(super) fn findings(
     let test = |group: &[&Tested<'_>]| {
         best_of(comparisons, |comparison| {
             let of_level = |floor| test(timeline, comparison, group, floor, all.len());
-            // A nearer level counts if it is about as certain, and has clearly more requests or the
-            // limit of the far one lies among the delays.
-            let is_wider = |near: &Finding, far: &Finding| {
-                let squares = |it: &Finding| {
-                    it.rise.hurt.iter().map(|it| timeline.weight(it).powi(2)).sum::<f64>()
-                };
-                let by_chance = 2.0 * (squares(near) - squares(far)).max(0.0).sqrt();
-                let least = if far.is_cut() {
-                    far.added()
-                } else {
-                    (1.1 * far.added()).max(far.added() + by_chance)
-                };
-                near.added() > least && near.rise.evidence > 0.8 * far.rise.evidence
-            };
             let found = FLOORS.into_iter().rev().filter_map(of_level);
-            found.reduce(|far, near| if is_wider(&near, &far) { near } else { far })
+            found.reduce(|far, near| if is_wider(timeline, &near, &far) { near } else { far })
         })
     };
     let mut findings = Vec::new();
@@ -170,6 +156,27 @@ pub(super) fn findings(
     }
     findings.extend(parties.values().filter(|group| group.len() > 1).filter_map(|it| test(it)));
     findings
+}
+
+/// Whether the finding of a nearer level is about as certain, and has clearly more requests or the
+/// shortest of the same delays.
+fn is_wider(timeline: &Timeline, near: &Finding, far: &Finding) -> bool {
+    let (Symptom::Slow { now, .. }, Symptom::Slow { limit, .. }) = (near.symptom, far.symptom)
+    else {
+        return false;
+    };
+    // The sample of a baseline may lack its usual outliers.
+    let adds_nothing_usual = near.rise.usual.marks == 0.0 && !timeline.is_sampled();
+    let may_be_cut = far.is_cut() || adds_nothing_usual && limit > now / FAR_FACTOR;
+    let squares =
+        |it: &Finding| it.rise.hurt.iter().map(|it| timeline.weight(it).powi(2)).sum::<f64>();
+    let by_chance = 2.0 * (squares(near) - squares(far)).max(0.0).sqrt();
+    let least = if may_be_cut && now > limit {
+        far.added()
+    } else {
+        (1.1 * far.added()).max(far.added() + by_chance)
+    };
+    near.added() > least && near.rise.evidence > 0.8 * far.rise.evidence
 }
 
 /// Tests the rows of some series together.

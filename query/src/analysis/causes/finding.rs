@@ -6,7 +6,7 @@ use needle_storage::model::UnixNanos;
 use super::names::Name;
 use super::request::{Failure, FailureKind, Step};
 use super::rise::{Marks, Rise, among};
-use super::rows::{CallKey, Measure};
+use super::rows::{CallKey, Measure, percentile};
 use super::shown::{Party, ShownRows};
 use super::timeline::{Comparison, Point, Timeline};
 
@@ -14,6 +14,8 @@ use super::timeline::{Comparison, Point, Timeline};
 const SPARED_MIN: usize = 20;
 /// The probability of a culprit that no row names, such as a service that has fallen silent.
 const INFERRED_PROBABILITY: f64 = 0.8;
+/// A delay grows if the last quarter of its requests loses so many times as much as the first.
+const GROWTH_FACTOR: f64 = 1.5;
 
 /// One thing that has changed, as one service has recorded it.
 #[derive(Clone, Debug)]
@@ -84,6 +86,10 @@ pub(crate) enum Culprit {
 }
 
 impl Culprit {
+    pub(crate) fn is_place(self) -> bool {
+        matches!(self, Culprit::Zone(_) | Culprit::Machine(_))
+    }
+
     pub(crate) fn name(self) -> Name {
         match self {
             Culprit::Service(name)
@@ -217,6 +223,17 @@ impl Finding {
     /// Whether its limit lies among the delays, so that it lacks the shorter ones.
     pub(crate) fn is_cut(&self) -> bool {
         matches!(self.symptom, Symptom::Slow { limit, now, .. } if limit > now / 2)
+    }
+
+    /// Whether it is a delay that gets longer, as with a leak.
+    pub(crate) fn grows(&self) -> bool {
+        let hurt = &self.rise.hurt;
+        let quarter = hurt.len().div_ceil(4);
+        let lost_ns = |points: &[Point]| {
+            percentile(&mut Vec::from_iter(points.iter().map(|point| point.value)), 0.5) as f64
+        };
+        self.measure().is_some()
+            && lost_ns(&hurt[hurt.len() - quarter..]) > GROWTH_FACTOR * lost_ns(&hurt[..quarter])
     }
 
     /// What it has measured, if it is a delay.

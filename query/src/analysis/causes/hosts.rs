@@ -10,6 +10,7 @@ const LOGGED_PROBABILITY_MAX: f64 = 0.85;
 
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
     let culprits = Vec::from_iter(findings.iter().map(|finding| finding.blame.culprit));
+    let mut blamed = Vec::new();
     for finding in findings {
         let own = Culprit::Service(finding.service);
         let only_logs = |point: &Point| {
@@ -30,7 +31,13 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
             Some(target) if !culprits.contains(&Culprit::Target(target)) => continue,
             target => Culprit::Target(target.unwrap_or(host)),
         };
-        finding.blame = Blame { rival: Some(own), ..Blame::inferred(culprit) };
+        finding.blame = Blame::inferred(culprit);
+        blamed.push(finding);
+    }
+    let users = Vec::from_iter(blamed.iter().map(|it| (it.blame.culprit, it.service)));
+    for Finding { blame, service, .. } in blamed {
+        let is_alone = users.iter().all(|(host, user)| *host != blame.culprit || user == service);
+        blame.rival = is_alone.then_some(Culprit::Service(*service));
     }
 }
 

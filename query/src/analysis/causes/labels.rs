@@ -151,7 +151,7 @@ impl<'a> Labels<'a> {
             self.add_service(point, &[Part::RequestsOut], other);
         }
         let own = [Part::CallsTo(other), Part::CallsOf(other, call.statement.or(call.name))];
-        self.add_service(point, &own, other);
+        self.add_service(point, &own, call.statement);
         if call.target_kind == Some(TargetKind::Queue) {
             self.add_queue(call.target);
         } else if let Some(service) = self.timeline.service_of(call.target) {

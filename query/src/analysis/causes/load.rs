@@ -11,7 +11,7 @@ use super::timeline::{Point, Timeline};
 
 /// An overloaded culprit has so many times its usual rows per second.
 const RISE_MIN: f64 = 1.5;
-/// The source sends so many times its usual ones. A request counts once, however often it retries.
+/// The source sends so many times its usual ones. Retries within a request add no rows.
 const SOURCE_RISE_MIN: f64 = 4.0;
 /// It sends this share of the added rows, and at least so many of those that were read.
 const ADDED_SHARE_MIN: f64 = 0.7;

@@ -51,7 +51,7 @@ pub(crate) fn incidents<E>(
     let table = rows::Table::of(timeline, first);
     let mut findings = errors::findings(timeline, comparisons);
     findings.extend(delays::findings(timeline, &table, comparisons));
-    findings.extend(first.into_iter().flat_map(|first| steps::findings(timeline, first)));
+    findings.extend(steps::findings(timeline, comparisons));
     for finding in traffic::findings(timeline, first) {
         findings.extend(confirm(finding)?);
     }

@@ -55,6 +55,13 @@ impl Names {
         &self.texts[name.0 as usize]
     }
 
+    /// Whether two messages have more than half of their words in common.
+    pub(crate) fn are_alike(&self, one: Name, other: Name) -> bool {
+        let [one, other] =
+            [one, other].map(|it| HashSet::<&str>::from_iter(self.text(it).split(' ')));
+        2 * one.intersection(&other).count() > one.len().min(other.len())
+    }
+
     /// Numbers the value of an attribute, and notes that the key had it.
     pub(crate) fn value_of(&mut self, key: &'static str, text: &str) -> Name {
         let name = self.of(text);

@@ -1,6 +1,6 @@
 //! Blames a zone, a machine or a customer whose fault reaches only some services. The good rows of
 //! the other services count against its label, so each finding has first got a culprit of its own.
-//! So has that of a cache whose misses add calls in several services.
+//! Also blames a cache whose misses add calls in several services. Its own rows are good.
 
 use indexmap::IndexSet;
 
@@ -14,22 +14,29 @@ use crate::response::TargetKind;
 /// A finding is confined to a party that has this share of its bad rows.
 const CONFINED_SHARE: f64 = 0.9;
 
-/// Blames a party if like findings of several services are confined to it at the same time.
+/// Blames a party if like findings of several services are confined to it at the same time. A
+/// party that is blamed already takes each finding of its time that is confined to it.
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
     let parties = Vec::from_iter(findings.iter().map(|finding| match finding.adds_calls() {
         true => missed_caches(timeline, finding),
         false => confining_parties(timeline, finding),
     }));
+    // Without spans, a service also shows what its callees pass on.
+    let has_spans = |it: &Finding| it.shown.bad.iter().all(|point| timeline.visit(point).is_span);
     for (at, own) in parties.iter().enumerate() {
         let finding = &findings[at];
         let is_alike = |other: &Finding| {
             other.service != finding.service
                 && (other.measure() == finding.measure() || finding.adds_calls())
-                && other.window().start < finding.window().end
-                && finding.window().start < other.window().end
+                && has_spans(finding)
+                && has_spans(other)
         };
         let is_shared = |party: &&Culprit| {
-            findings.iter().zip(&parties).any(|(other, its)| its.contains(party) && is_alike(other))
+            findings.iter().zip(&parties).any(|(other, its)| {
+                other.window().start < finding.window().end
+                    && finding.window().start < other.window().end
+                    && (other.blame.culprit == **party || its.contains(party) && is_alike(other))
+            })
         };
         if let Some(party) = own.iter().find(is_shared) {
             let rival = Some(finding.blame.culprit);
@@ -58,13 +65,12 @@ fn missed_caches(timeline: &Timeline, finding: &Finding) -> Vec<Culprit> {
 /// The parties that have the bad rows of a service's own work beyond chance, the smallest first.
 fn confining_parties(timeline: &Timeline, finding: &Finding) -> Vec<Culprit> {
     let rows = &finding.shown;
-    // Without spans, a service also shows what its callees pass on.
     let is_own_work = finding.blame.culprit == Culprit::Service(finding.service)
         && matches!(
             finding.symptom,
             Symptom::Errors { .. } | Symptom::Slow { measure: Measure::OwnTime, .. }
         )
-        && rows.bad.iter().all(|it| it.call.is_none() && timeline.visit(it).is_span);
+        && rows.bad.iter().all(|it| it.call.is_none());
     let parties_of = |point: &Point| {
         let process = timeline.visit(point).process;
         let customer = timeline.request(point).customer;

@@ -17,6 +17,8 @@ pub(crate) const EVIDENCE_MIN: f64 = 8.0;
 const EVIDENCE_OF_PART: f64 = 1.5;
 /// A further burst of a trouble needs this much.
 const BURST_EVIDENCE_MIN: f64 = 12.0;
+/// A mark that the baseline never has belongs to a later stretch up to this evidence against it.
+const NEW_MARK_SLACK: f64 = EVIDENCE_MIN / 2.0;
 const MARKS_MIN: usize = 2;
 /// A symptom is frequent if its share rises by this much, in so large a part of the range.
 const FREQUENT_RISE: f64 = 0.03;
@@ -410,6 +412,8 @@ struct Stretches<'m, 'a> {
     /// The evidence of a request with the mark, and against one without.
     gain: f64,
     loss: f64,
+    /// Whether the baseline never has the mark.
+    is_new: bool,
     /// The number of requests that count as one.
     unit: f64,
 }
@@ -420,7 +424,7 @@ impl<'m, 'a> Stretches<'m, 'a> {
         let low = ((usual.marks + 0.5) / (usual.trials + 1.0)).min(high * 0.99);
         let gain = (high / low).ln();
         let loss = ((1.0 - low) / (1.0 - high)).ln();
-        Stretches { marks, gain: gain / unit, loss: loss / unit, unit }
+        Stretches { marks, gain: gain / unit, loss: loss / unit, is_new: usual.marks == 0.0, unit }
     }
 
     /// `part` has the strongest evidence.
@@ -447,7 +451,10 @@ impl<'m, 'a> Stretches<'m, 'a> {
         if let Some(last) = all.last_mut().filter(|_| !is_over) {
             last.end = judged.end;
         }
-        let hurt = Vec::from_iter(all.iter().flat_map(|it| among(marks.marks, it)).copied());
+        let hurt = match self.is_new {
+            true => among(marks.marks, &(all[0].start..all[all.len() - 1].end)).to_vec(),
+            false => Vec::from_iter(all.iter().flat_map(|it| among(marks.marks, it)).copied()),
+        };
         all[0].start = hurt.first().map_or(all[0].start, |first| first.request);
         let during = if recurs { of_bursts } else { shares(&all) };
         Extent { began, ended: is_over.then_some(end - 1), hurt, during, recurs }
@@ -460,13 +467,18 @@ impl<'m, 'a> Stretches<'m, 'a> {
 
     /// The one with the most evidence among those that reach `part`.
     fn best(&self, comparison: &Comparison, part: &Range<u32>) -> Range<u32> {
-        let (mut best, mut sum, mut first, mut next) = ((0.0, part.clone()), 0.0, 0, 0);
+        let slack = if self.is_new { NEW_MARK_SLACK / self.unit } else { 0.0 };
+        let mut best = (0.0, part.clone());
+        let mut sum = f64::NEG_INFINITY;
+        let mut first = 0;
+        let mut next = 0;
         for mark in among(self.marks.marks, &(comparison.earliest..comparison.judged.end)) {
             sum -= self.loss * self.marks.share(&(next..mark.request)).trials;
-            if sum <= 0.0 {
-                (sum, first) = (0.0, mark.request);
+            if sum <= -slack {
+                first = mark.request;
             }
-            (sum, next) = (sum + self.gain_of(mark), mark.request + 1);
+            sum = sum.max(0.0) + self.gain_of(mark);
+            next = mark.request + 1;
             if sum > best.0 && mark.request >= part.start {
                 best = (sum, first..next);
             }

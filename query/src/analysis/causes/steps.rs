@@ -8,10 +8,10 @@ use std::collections::{HashMap, HashSet};
 
 use indexmap::IndexMap;
 
-use super::finding::{Blame, Culprit, Finding, Symptom};
+use super::finding::{Blame, Culprit, Finding, Symptom, best_of};
 use super::names::Name;
 use super::request::{Process, Step, Visit};
-use super::rise::{Floor, Marks, Trials, add_point, among};
+use super::rise::{Floor, Marks, Rise, Trials, add_point, among};
 use super::timeline::{Comparison, Point, Timeline};
 
 const BROKEN: Floor = Floor::of(0.05, 0.02);
@@ -20,6 +20,10 @@ const FEW_RULES: usize = 20;
 /// A broken rule is more severe if it has held in so many requests.
 const FIRM_RULE_REQUESTS: f64 = 50.0;
 const FIRM_RULE_SEVERITY: f64 = 1.5;
+/// At a sudden beginning, the share of the visits that break a rule grows by this factor.
+const SUDDEN_FACTOR: f64 = 20.0;
+/// It reaches this part of its later value at once.
+const SUDDEN_SHARE: f64 = 0.7;
 /// A step begins a rule if so many visits of the baseline have it.
 const VISITS_MIN: usize = 5;
 /// The rules of an operation that are tested: those that most visits break.
@@ -29,6 +33,9 @@ const STEPS_MAX: usize = 256;
 
 /// The numbers of requests, and of a visit in each.
 type VisitSet = HashSet<(u32, u32)>;
+
+/// The visits by their service and operation, and by whether their requests have spans.
+type Operations<'a> = IndexMap<((Name, Name), bool), Visits<'a>, ahash::RandomState>;
 
 /// The visits of one operation. The value of a point is the number of its list of steps.
 #[derive(Default)]
@@ -45,10 +52,16 @@ struct Usual {
     processes: HashSet<Process, ahash::RandomState>,
 }
 
-pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Finding> {
-    let mut operations: IndexMap<_, Visits<'_>, ahash::RandomState> = IndexMap::default();
-    for request in comparison.baseline.clone().chain(comparison.judged.clone()) {
-        let whole = &timeline.requests[request as usize];
+/// A step that one operation skips.
+struct Skip {
+    finding: Finding,
+    step: Step,
+    is_sudden: bool,
+}
+
+pub(super) fn findings(timeline: &Timeline, comparisons: &[Comparison]) -> Vec<Finding> {
+    let mut operations = Operations::default();
+    for (request, whole) in (0..).zip(&timeline.requests) {
         let is_judged = |visit: &Visit| !visit.has_failed && !visit.is_unanswered;
         if whole.is_arriving || whole.id.is_empty() {
             continue;
@@ -60,19 +73,33 @@ pub(super) fn findings(timeline: &Timeline, comparison: &Comparison) -> Vec<Find
             visits.points.push(Point { value, ..Point::of(request, visit) });
         }
     }
+    let mut found = Vec::from_iter(comparisons.iter().map(|it| compare(timeline, &operations, it)));
+    let best = |operation: usize| best_of(comparisons, |(at, _)| found[at][operation].take());
+    (0..operations.len()).filter_map(best).collect()
+}
+
+/// The finding of each operation with one baseline.
+fn compare(
+    timeline: &Timeline,
+    operations: &Operations<'_>,
+    comparison: &Comparison,
+) -> Vec<Option<Finding>> {
     let mut judged = Vec::new();
-    for ((key, _), mut visits) in operations {
-        // A baseline may be later than the range.
-        visits.points.sort_by_key(|point| point.request);
+    for (&(key, _), visits) in operations {
         let usual = visits.usual(timeline, among(&visits.points, &comparison.baseline));
         judged.push((visits.broken(&usual, comparison), usual, key, visits));
     }
     let floor = BROKEN.among(judged.iter().map(|(broken, ..)| broken.len()).sum(), FEW_RULES);
     let releases = callers_of_releases(timeline, comparison);
-    let tested = judged.iter().filter_map(|(broken, usual, key, visits)| {
+    let tested = judged.iter().map(|(broken, usual, key, visits)| {
         visits.test((timeline, comparison), *key, (usual, broken, &releases), floor)
     });
-    tested.collect()
+    let skips = Vec::from_iter(tested);
+    // One operation that skips a step suddenly shows that it is no drift in the others.
+    let key = |skip: &Skip| (skip.finding.service, skip.step);
+    let sudden: HashSet<_> = skips.iter().flatten().filter(|it| it.is_sudden).map(key).collect();
+    let kept = skips.into_iter().map(|skip| skip.filter(|it| sudden.contains(&key(it))));
+    kept.map(|skip| skip.map(|it| it.finding)).collect()
 }
 
 /// Blames callees for missing steps. If different code stops after the same callee, that one gives
@@ -155,7 +182,7 @@ impl Visits<'_> {
         key: (Name, Name),
         (usual, broken, releases): (&Usual, &[(Step, Step)], &VisitSet),
         floor: Floor,
-    ) -> Option<Finding> {
+    ) -> Option<Skip> {
         let test_rule = |&(step, missing): &(Step, Step)| {
             let has = |wanted| Vec::from_iter(self.lists.keys().map(|list| list.contains(&wanted)));
             let (has_step, has_missing) = (has(step), has(missing));
@@ -164,7 +191,7 @@ impl Visits<'_> {
                 add_point(&mut trials, Point { value: 0, ..*point });
                 let calls_release = releases.contains(&(point.request, point.visit));
                 if !has_missing[point.value as usize]
-                    && !usual.is_release(timeline.visit(point), calls_release)
+                    && !usual.is_release(timeline.visit(point), calls_release, comparison)
                 {
                     add_point(&mut marks, Point { value: 0, ..*point });
                 }
@@ -173,6 +200,7 @@ impl Visits<'_> {
             let is_firm = marks.share(&comparison.baseline).trials >= FIRM_RULE_REQUESTS;
             let rise =
                 marks.rise(comparison, floor, if is_firm { FIRM_RULE_SEVERITY } else { 1.0 })?;
+            let is_sudden = !comparison.is_older || began_suddenly(&marks, &rise, comparison);
             let example = timeline.visit(&rise.hurt[rise.hurt.len() / 2]);
             let after_callee = usual.callee_before(example, (step, missing));
             let answers = answers(timeline, among(&trials, &rise.baseline), missing);
@@ -197,10 +225,12 @@ impl Visits<'_> {
                 after_callee,
                 is_unanswered,
             };
-            Some(Finding::of(key, symptom, &marks, rise, 1.0))
+            let finding = Finding::of(key, symptom, &marks, rise, 1.0);
+            Some(Skip { finding, step: missing, is_sudden })
         };
         let found = broken.iter().take(TESTED_RULES).filter_map(test_rule);
-        found.reduce(|best, next| if next.score > best.score { next } else { best })
+        let rank = |skip: &Skip| (skip.is_sudden, skip.finding.score);
+        found.reduce(|best, next| if rank(&next) > rank(&best) { next } else { best })
     }
 }
 
@@ -214,12 +244,14 @@ impl Usual {
         })
     }
 
-    /// Whether a new instance or its caller has new steps, which may replace the usual ones.
-    fn is_release(&self, visit: &Visit, calls_release: bool) -> bool {
+    /// Whether a new instance or its caller may lack a step on purpose. It then has new steps, or
+    /// the newest baseline lacks the step too.
+    fn is_release(&self, visit: &Visit, calls_release: bool, comparison: &Comparison) -> bool {
         let is_new_instance =
             visit.process == Process::default() || !self.processes.contains(&visit.process);
         (is_new_instance || calls_release)
-            && visit.steps.iter().any(|step| !self.rules.contains_key(step))
+            && (comparison.is_older
+                || visit.steps.iter().any(|step| !self.rules.contains_key(step)))
     }
 
     /// The service that a visit has called last before the missing step.
@@ -231,6 +263,15 @@ impl Usual {
             before.filter_map(|own| if let Step::Callee(it) = own { Some(*it) } else { None });
         callees.last().unwrap_or(Name::NONE)
     }
+}
+
+/// Whether a step was skipped about as often from the start. The share of an optional step drifts,
+/// and a small old baseline may have it in all visits by chance.
+fn began_suddenly(marks: &Marks<'_>, rise: &Rise, comparison: &Comparison) -> bool {
+    let end = rise.ended.unwrap_or(comparison.judged.end);
+    let first_quarter = rise.began..rise.began + end.saturating_sub(rise.began) / 4;
+    let [before, after] = [0..rise.began, first_quarter].map(|it| marks.share(&it).value());
+    after >= SUDDEN_FACTOR * before && after >= SUDDEN_SHARE * rise.during.value()
 }
 
 /// The callees of some visits that are a step or answer it, each with the name of its call.

@@ -323,19 +323,39 @@ fn a_callee_is_not_blamed_for_the_usual_outliers_of_more_calls() {
 
 #[test]
 fn slow_work_of_one_route_does_not_follow_from_the_slow_database_of_another() {
-    let mut random = Random::of(1, 0);
-    let case = Spans::of(18, |spans| {
-        let route = ["GET /a", "GET /b", "GET /c"][spans.requests as usize % 3];
-        let is_hit = random.happens(0.5) && spans.minute > 90.0;
-        let call_ms = if is_hit && route == "GET /a" { 500 } else { 8 };
-        let end_ms = call_ms + if is_hit && route == "GET /b" { 800 } else { 16 };
-        let root = spans.add(None, ("cms", route, SpanKind::SERVER), [0, end_ms], false);
-        spans.add(root, ("cms", "SELECT", SpanKind::CLIENT), [0, call_ms], false);
-        spans.set_attributes(&[("db.system", "postgresql"), ("server.address", "pg-main")]);
-    });
-    let mut culprits = Vec::from_iter(case.why().causes.into_iter().map(|cause| cause.service));
-    culprits.sort();
-    assert_eq!(culprits, ["cms", DATABASE]);
+    for share in [0.5, 1.0] {
+        let mut random = Random::of(1, 0);
+        let case = Spans::of(18, |spans| {
+            let route = ["GET /a", "GET /b", "GET /c"][spans.requests as usize % 3];
+            let is_hit = random.happens(share) && spans.minute > 90.0;
+            let call_ms = if is_hit && route == "GET /a" { 500 } else { 8 };
+            let end_ms = call_ms + if is_hit && route == "GET /b" { 800 } else { 16 };
+            let root = spans.add(None, ("cms", route, SpanKind::SERVER), [0, end_ms], false);
+            spans.add(root, ("cms", "SELECT", SpanKind::CLIENT), [0, call_ms], false);
+            spans.set_attributes(&[("db.system", "postgresql"), ("server.address", "pg-main")]);
+        });
+        let mut culprits = Vec::from_iter(case.why().causes.into_iter().map(|cause| cause.service));
+        culprits.sort();
+        assert_eq!(culprits, ["cms", DATABASE], "{share}");
+    }
+}
+
+#[test]
+fn the_slow_statements_of_a_caller_are_its_fault_only_if_it_has_no_fast_ones() {
+    let statements = ["SELECT a FROM t", "DELETE FROM t", "SELECT a FROM u", "SELECT a FROM v"];
+    for (slow_statements, culprit) in [(2, DATABASE), (3, "cms")] {
+        let case = Spans::of(12, |spans| {
+            let at = spans.requests as usize % statements.len();
+            let service = if at < 3 { "cms" } else { "shop" };
+            let call_ms = if at < slow_statements && spans.minute > 90.0 { 900 } else { 8 };
+            let root = spans.add(None, (service, "GET /", SpanKind::SERVER), [0, call_ms], false);
+            spans.add(root, (service, "query", SpanKind::CLIENT), [0, call_ms], false);
+            spans.set_attributes(&[("db.system", "postgresql"), ("server.address", "pg-main")]);
+            spans.set_attributes(&[("db.statement", statements[at])]);
+        });
+        let culprits = Vec::from_iter(case.why().causes.into_iter().map(|cause| cause.service));
+        assert_eq!(culprits, [culprit]);
+    }
 }
 
 #[test]
@@ -345,7 +365,9 @@ fn a_lone_service_that_fails_and_then_ends_is_one_cause() {
             spans.add(None, ("cms", "GET /", SpanKind::SERVER), [0, 20], spans.minute > 97.0);
         }
     });
-    assert_eq!(named(&case.why()), [("cms", CauseKind::Errors)]);
+    let answer = case.why();
+    assert_eq!(named(&answer), [("cms", CauseKind::Errors)]);
+    assert!(answer.causes[0].summary.contains("has sent nothing"), "{answer:#?}");
 }
 
 /// One service with three routes. From minute 90 on, `fail` gives the error of a request.

@@ -18,6 +18,7 @@ struct Plan {
     checks: bool,
     error: Option<&'static str>,
     version: &'static str,
+    pod: &'static str,
     is_recorded: bool,
 }
 
@@ -42,6 +43,7 @@ fn case(change: impl Fn(&mut Plan)) -> Case {
             checks: true,
             error: None,
             version: "1",
+            pod: ["a", "b", "c"][spans.requests as usize % 3],
             is_recorded: true,
         };
         change(&mut plan);
@@ -55,7 +57,7 @@ fn case(change: impl Fn(&mut Plan)) -> Case {
         let visit =
             spans.add(call, ("orders", route, SpanKind::SERVER), [way_ms, end_ms], error.is_some());
         spans.last().status_message = error.map(str::to_owned);
-        spans.set_resource(&[("service.version", plan.version)]);
+        spans.set_resource(&[("service.version", plan.version), ("k8s.pod.name", plan.pod)]);
         for from_ms in (0..plan.loads).map(|at| way_ms + 60 * at) {
             spans.add(visit, ("orders", "load", SpanKind::CLIENT), [from_ms, from_ms + 60], false);
         }
@@ -127,7 +129,7 @@ fn a_delay_that_grows_and_ends_in_errors_is_one_cause() {
             plan.own_ms += (30.0 * (plan.minute - 70.0).max(0.0)) as i64;
         }
     });
-    assert!(causes[0].summary.contains("heap space"), "{causes:#?}");
+    assert!(causes[0].summary.contains("heap space") && causes[0].is_estimate, "{causes:#?}");
 }
 
 #[test]
@@ -165,4 +167,79 @@ fn the_number_of_hurt_requests_is_an_estimate_if_some_usually_have_the_symptom()
         });
         assert_eq!(case.why().causes[0].is_estimate, usual_share > 0.0);
     }
+}
+
+#[test]
+fn faults_of_instances_are_one_cause_only_if_one_instance_has_both() {
+    let other_error: Fault = |plan| plan.error = Some("disk full");
+    for (faults, second) in [(1, ("a", SLOW_WORK)), (2, ("b", SLOW_WORK)), (2, ("b", other_error))]
+    {
+        check(faults, |plan| {
+            let (pod, fault) = if plan.lot < 0.5 { ("a", ERROR) } else { second };
+            if plan.minute > 80.0 && plan.pod == pod {
+                fault(plan);
+            }
+        });
+    }
+}
+
+#[test]
+fn like_errors_are_one_cause_only_if_they_begin_together() {
+    for (faults, second_minute) in [(1, 75.0), (2, 100.0)] {
+        check(faults, |plan| match plan.route {
+            "GET /a" if plan.minute > 75.0 => plan.error = Some("cannot read the price"),
+            "GET /b" if plan.minute > second_minute => plan.error = Some("cannot read the address"),
+            _ => {}
+        });
+    }
+}
+
+#[test]
+fn a_fault_that_is_older_than_the_range_is_a_cause_unless_a_release_has_removed_a_step() {
+    let unchanged = [SLOW_WORK, MORE_CALLS, SKIPPED_STEP, ERROR].map(|fault| (1, "1", fault));
+    for (faults, version, fault) in unchanged.into_iter().chain([(0, "2", SKIPPED_STEP)]) {
+        check(faults, |plan| {
+            if plan.minute > 40.0 {
+                plan.version = version;
+                fault(plan);
+            }
+        });
+    }
+}
+
+#[test]
+fn the_first_request_with_a_new_symptom_counts_though_a_pause_follows() {
+    let causes = check(1, |plan| {
+        let number = (8.0 * plan.minute) as u32;
+        if number == 685 || number >= 720 && number.is_multiple_of(5) {
+            ERROR(plan);
+        }
+    });
+    assert_eq!(causes[0].requests, 49);
+}
+
+#[test]
+fn a_step_that_slowly_becomes_rarer_is_no_cause() {
+    check(0, |plan| plan.checks = plan.lot > (plan.minute - 30.0) / 200.0);
+}
+
+#[test]
+fn the_fields_of_a_cause_are_those_of_all_its_messages() {
+    let causes = check(1, |plan| {
+        let error = if plan.pod == "a" { "cannot write the spool" } else { "cannot write the log" };
+        plan.error = Some(error).filter(|_| plan.minute > 80.0 && plan.lot < 0.5);
+    });
+    assert!(causes[0].fields.is_empty(), "{causes:#?}");
+}
+
+#[test]
+fn each_of_two_instances_is_named_for_its_own_error() {
+    let causes = check(2, |plan| {
+        plan.pod = if plan.pod == "a" { "a" } else { "b" };
+        let error = if plan.pod == "a" { "unknown currency" } else { "disk full" };
+        let share = if plan.pod == "a" { 0.3 } else { 0.9 };
+        plan.error = Some(error).filter(|_| plan.minute > 80.0 && plan.lot < share);
+    });
+    let instances = causes.iter().filter_map(|cause| cause.culprit.as_ref()?.instance.as_deref());
+    assert_eq!(Vec::from_iter(instances), ["b", "a"]);
 }

@@ -40,7 +40,9 @@ fn cause_of(error: &str) -> Cause {
 fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
     assert_eq!(cause_of("disk is full").service, "edge");
     assert_eq!(cause_of("dial tcp stock:8080: connection refused").service, "stock");
-    let culprit = cause_of("dial tcp pg-main:5432: connection refused").culprit.unwrap();
+    let cause = cause_of("dial tcp pg-main:5432: connection refused");
+    assert_eq!(cause.service, "pg-main");
+    let culprit = cause.culprit.unwrap();
     assert_eq!((culprit.kind, culprit.name.as_str()), (CulpritKind::Database, "pg-main"));
     assert_eq!(cause_of("call to stock failed: connection refused").service, "stock");
     assert_eq!(cause_of("item is out of stock").service, "edge");
@@ -48,7 +50,7 @@ fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
 
 #[test]
 fn one_new_reason_in_several_services_is_one_cause() {
-    const FULL: &str = "too many clients";
+    const FULL: &str = "disk full";
     for (errors, causes) in [([FULL, FULL], 1), ([FULL, "no template with that name"], 2)] {
         let log = |number: usize| {
             let common = CommonFields {
@@ -64,4 +66,28 @@ fn one_new_reason_in_several_services_is_one_cause() {
         };
         assert_eq!(Case::with(&Vec::from_iter((0..1_200).map(log))).why().causes.len(), causes);
     }
+}
+
+#[test]
+fn an_error_in_all_zones_is_no_part_of_the_fault_of_one_zone() {
+    let log = |number: usize| {
+        let service = ["cart", "mail", "stock", "tax"][number % 4];
+        let zone = ["east", "west", "north"][number % 3];
+        let common = CommonFields {
+            time: at_minute(number as f64 / 30.0),
+            service: service.to_owned(),
+            resource: vec![("cloud.availability_zone".into(), Value::String(zone.into()))].into(),
+            ..CommonFields::default()
+        };
+        let error = match service {
+            _ if number < 2_700 => None,
+            "tax" => number.is_multiple_of(5).then_some("unknown currency"),
+            _ => (zone == "east").then_some("disk full"),
+        };
+        let severity = if error.is_some() { Severity::ERROR } else { Severity::INFO };
+        let body = Some(Value::String(error.unwrap_or("done").to_owned()));
+        Record::Log(Log { common, severity, body, ..Log::default() })
+    };
+    let causes = Case::with(&Vec::from_iter((0..3_600).map(log))).why().causes;
+    assert_eq!(Vec::from_iter(causes.iter().map(|it| it.service.as_str())), ["east", "tax"]);
 }

@@ -13,9 +13,10 @@ use needle_storage::model::UnixNanos;
 use self::onset::TOGETHER_NS;
 use super::finding::{Culprit, Finding, Symptom};
 use super::names::Name;
-use super::request::Failure;
+use super::request::{Failure, FailureKind};
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
+use crate::analysis::error_text;
 
 /// A finding follows from others that explain this share of its requests.
 const EXPLAINED_SHARE: f64 = 0.6;
@@ -25,12 +26,10 @@ const FILLING_SHARE: f64 = 0.25;
 const SILENT_TOGETHER_MIN: usize = 3;
 /// A rare error in fewer requests is a part of any incident of its time.
 const RARE_APART_MIN: usize = 3;
-/// Errors have one reason if they end with so many equal words. A shorter one must be equal as a
-/// whole, and have the least number of words.
+/// The reason of an error is its last words, up to this many.
 const REASON_WORDS: usize = 5;
-const REASON_WORDS_MIN: usize = 3;
-/// What errors say about a call.
-const CALL_WORDS: [&str; 5] = ["conn", "upstream", "unavailable", "request", "call"];
+/// The usual outliers of a callee delay less than this share of the requests with added calls.
+const OUTLIERS_SHARE_MAX: f64 = 0.75;
 
 pub(super) struct Relations<'a> {
     timeline: &'a Timeline,
@@ -101,7 +100,7 @@ impl<'a> Relations<'a> {
             // More calls meet more of the usual outliers of their callee.
             (Symptom::Slow { .. }, _) if origin.adds_calls() => {
                 request.above(point.visit).any(|it| it == other.visit)
-                    && finding.added() < 0.75 * origin.added()
+                    && finding.added() < OUTLIERS_SHARE_MAX * origin.added()
                     && point.value / 2 <= other.value
             }
             _ => false,
@@ -130,7 +129,8 @@ impl<'a> Relations<'a> {
             _ if !has_ids(finding) => {
                 is_together
                     && is_error(finding)
-                    && match has_ids(origin) {
+                    && !finding.blame.culprit.is_place()
+                    && match has_ids(origin) || origin.blame.culprit.is_place() {
                         true => self.may_depend_on(finding, origin),
                         false => is_error(origin) && origin.rise.began < finding.rise.began,
                     }
@@ -141,21 +141,31 @@ impl<'a> Relations<'a> {
         }
     }
 
-    /// Whether errors without ids may be due to an origin. Anybody may use a target or a zone. Of a
-    /// service they need a sign: they name it or a call, or their service is in its requests.
+    /// Whether errors without ids may be due to an origin. Anybody may use a target. Of a service
+    /// or a place they need a sign: they name it or a call, or their service is in its requests.
     fn may_depend_on(&self, finding: &Finding, origin: &Finding) -> bool {
-        let Culprit::Service(culprit) = origin.blame.culprit else { return true };
+        let culprit = origin.blame.culprit;
         let timeline = self.timeline;
         let is_of_call = |failure: &Failure| {
             let text = timeline.names.text(failure.statement).to_lowercase();
             failure.is_overload
                 || failure.code.is_some()
-                || CALL_WORDS.iter().any(|word| text.contains(word))
-                || text.contains(&timeline.names.text(culprit).to_lowercase())
+                || error_text::mentions_call(&text)
+                || text.contains(&timeline.names.text(culprit.name()).to_lowercase())
         };
         let mut visits = origin.spared.iter().flat_map(|point| &timeline.request(point).visits);
-        finding.failure(timeline).is_some_and(is_of_call)
-            || visits.any(|it| it.service == finding.service)
+        match culprit {
+            _ if finding.failure(timeline).is_some_and(is_of_call) => true,
+            Culprit::Service(_) => visits.any(|it| it.service == finding.service),
+            _ if culprit.is_place() => !self.has_places(finding),
+            _ => true,
+        }
+    }
+
+    /// Whether the records of a finding name their zone or machine, so that it could be confined.
+    fn has_places(&self, finding: &Finding) -> bool {
+        let mut processes = finding.rise.hurt.iter().map(|it| self.timeline.visit(it).process);
+        processes.any(|process| process.zone.or(process.machine).is_some())
     }
 
     /// Whether services that only log end their errors with the same words, which are then those of
@@ -170,10 +180,12 @@ impl<'a> Relations<'a> {
             };
             let example = finding.rise.hurt.get(finding.rise.hurt.len() / 2).filter(is_logged);
             let failures = example.into_iter().flat_map(|point| timeline.failures(point));
-            let texts = failures.map(|failure| timeline.names.text(failure.statement));
+            let logged =
+                failures.filter(|it| it.kind == FailureKind::Logged && it.statement.is_some());
+            let texts = logged.map(|failure| timeline.names.text(failure.statement));
             texts.map(|text| text.rsplit(' ').take(REASON_WORDS).collect()).collect()
         };
-        reasons(one).intersection(&reasons(other)).any(|words| words.len() >= REASON_WORDS_MIN)
+        !reasons(one).is_disjoint(&reasons(other))
     }
 
     fn are_many_silent(&self) -> bool {
@@ -217,8 +229,7 @@ impl<'a> Relations<'a> {
         }
         let only_logs =
             |it: &Finding| it.rise.hurt.iter().all(|it| !self.timeline.visit(it).is_span);
-        let is_place = matches!(origin.blame.culprit, Culprit::Zone(_) | Culprit::Machine(_));
-        if is_place && is_error(finding) {
+        if origin.blame.culprit.is_place() && is_error(finding) {
             true
         } else if only_logs(finding)
             && !only_logs(origin)

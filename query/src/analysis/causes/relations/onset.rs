@@ -2,8 +2,7 @@
 
 use crate::analysis::causes::finding::Finding;
 use crate::analysis::causes::rise::EVIDENCE_MIN;
-use crate::analysis::causes::rows::percentile;
-use crate::analysis::causes::timeline::{Point, Timeline};
+use crate::analysis::causes::timeline::Timeline;
 
 /// Findings begin together if their first requests are at most this far apart.
 pub(super) const TOGETHER_NS: i64 = 120_000_000_000;
@@ -31,18 +30,7 @@ pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding) -> b
         let added = finding.rise.hurt.len() as f64 * finding.rise.added_share();
         added * (distance_ns as f64 / length_ns as f64).min(1.0) >= APART_REQUESTS_MIN
             && finding.rise.evidence >= APART_EVIDENCE_MIN
-            && !grows(finding)
+            && !finding.grows()
     };
     distance_ns > TOGETHER_NS && is_clear(one) && is_clear(other)
-}
-
-/// Whether the last quarter of the requests of a delay loses half as much again as the first.
-pub(super) fn grows(finding: &Finding) -> bool {
-    let hurt = &finding.rise.hurt;
-    let quarter = hurt.len().div_ceil(4);
-    let lost_ns = |points: &[Point]| {
-        percentile(&mut Vec::from_iter(points.iter().map(|point| point.value)), 0.5) as f64
-    };
-    finding.measure().is_some()
-        && lost_ns(&hurt[hurt.len() - quarter..]) > 1.5 * lost_ns(&hurt[..quarter])
 }

@@ -12,6 +12,8 @@ use crate::analysis::causes::timeline::Point;
 
 /// A process that ends may fail for so long before its last record.
 const ENDING_NS: i64 = 30_000_000_000;
+/// An operation with less than this share of the hurt visits of the main one may be hurt by chance.
+const OPERATION_SHARE_MIN: f64 = 0.05;
 
 /// What a finding says about a service.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,10 +61,9 @@ impl Relations<'_> {
 
     /// Whether the later of two findings is a new fault, whichever requests it hurts.
     fn begin_apart(&self, one: &Finding, two: &Finding) -> bool {
-        let [earlier, later] = in_order(one, two).map(|finding| self.aspect(finding));
+        let [_, later] = in_order(one, two);
         !have_one_source(one, two)
-            && later != Aspect::Capacity
-            && [earlier, later] != [Aspect::Results; 2]
+            && self.aspect(later) != Aspect::Capacity
             && onset::is_apart(self.timeline, one, two)
     }
 
@@ -91,14 +92,15 @@ impl Relations<'_> {
             ) => {
                 self.waits(one) && self.waits(two)
                     || self.is_of_calls(one) && self.is_of_calls(two)
-                    || self.are_alike(first, second)
-                    || self.share_operation(one, two) && is_together
+                    || self.timeline.names.are_alike(first, second)
+                    || self.share_operation(one, two)
+                        && is_together
+                        && one.blame.instance == two.blame.instance
             }
             (Symptom::Errors { .. }, Symptom::Slow { .. })
             | (Symptom::Slow { .. }, Symptom::Errors { .. }) => {
-                let is_exhausted = self.turns_away(one)
-                    || self.turns_away(two)
-                    || !is_together && onset::grows(earlier);
+                let is_exhausted =
+                    self.turns_away(one) || self.turns_away(two) || !is_together && earlier.grows();
                 self.waits(one) && self.waits(two) || is_exhausted && self.share_operation(one, two)
             }
             _ if aspects == [Aspect::Speed; 2] => {
@@ -137,15 +139,7 @@ impl Relations<'_> {
         hurt.any(|point| point.call.is_some() || self.timeline.visit(point).is_unanswered)
     }
 
-    /// Whether two messages have half of their words in common.
-    fn are_alike(&self, one: Name, other: Name) -> bool {
-        let [one, other] = [one, other]
-            .map(|it| HashSet::<&str>::from_iter(self.timeline.names.text(it).split(' ')));
-        2 * one.intersection(&other).count() > one.len().min(other.len())
-    }
-
-    /// Whether the hurt visits of two findings may have an operation in common. One with less than
-    /// a twentieth of the visits of the most frequent one may be chance.
+    /// Whether the hurt visits of two findings may have an operation in common.
     fn share_operation(&self, one: &Finding, other: &Finding) -> bool {
         let [one, other] = [one, other].map(|finding| {
             let visits = finding.rise.hurt.iter().map(|point| self.timeline.visit(point));
@@ -153,7 +147,9 @@ impl Relations<'_> {
             all.sort_unstable();
             let groups = || all.chunk_by(PartialEq::eq);
             let most = groups().map(<[Name]>::len).max().unwrap_or(0);
-            HashSet::<Name>::from_iter(groups().filter(|it| 20 * it.len() >= most).map(|it| it[0]))
+            let frequent =
+                groups().filter(|it| it.len() as f64 >= OPERATION_SHARE_MIN * most as f64);
+            HashSet::<Name>::from_iter(frequent.map(|it| it[0]))
         });
         !one.is_disjoint(&other) || one.contains(&Name::NONE) || other.contains(&Name::NONE)
     }
@@ -162,9 +158,9 @@ impl Relations<'_> {
 /// Whether two findings are blamed on what is repaired as a whole: a target, a zone, an instance,
 /// a load or a release.
 fn have_one_source(one: &Finding, two: &Finding) -> bool {
-    let is_process = |it: &Finding| it.blame.instance.is_some() || it.blame.load.is_some();
     !matches!(one.blame.culprit, Culprit::Service(_))
-        || is_process(one) && is_process(two)
+        || one.blame.load.is_some() && two.blame.load.is_some()
+        || one.blame.instance.is_some() && one.blame.instance == two.blame.instance
         || one.blame.version.is_some() && one.blame.version == two.blame.version
 }
 
