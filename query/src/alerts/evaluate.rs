@@ -1,6 +1,5 @@
 //! Runs the query of a rule on one window.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,9 +7,9 @@ use needle_storage::model::UnixNanos;
 
 use super::alert::Alert;
 use super::evidence;
-use super::findings::{Collector, Evaluation, known_labels};
+use super::findings::{Collector, Evaluation, KnownAlerts, known_alerts};
 use super::queries::{causes, table};
-use super::rule::{Labels, Rule};
+use super::rule::Rule;
 use crate::blocking;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
@@ -25,7 +24,7 @@ impl QueryEngine {
         time: UnixNanos,
         timeout: Duration,
     ) -> Evaluation {
-        match find(self, rule, known_labels(alerts), time, timeout).await {
+        match find(self, rule, known_alerts(alerts), time, timeout).await {
             Ok(mut evaluation) => {
                 evidence::add(self, rule, alerts, &mut evaluation, timeout).await;
                 evaluation
@@ -39,7 +38,7 @@ impl QueryEngine {
 pub(super) async fn find(
     engine: &QueryEngine,
     rule: &Arc<Rule>,
-    known: BTreeSet<Labels>,
+    known: KnownAlerts,
     time: UnixNanos,
     timeout: Duration,
 ) -> Result<Evaluation, QueryError> {

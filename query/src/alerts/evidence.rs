@@ -54,8 +54,8 @@ pub(super) async fn add(
                 both.map(|(old, cause)| AlertEvidence { cause: Some(in_short(cause)), ..old });
             continue;
         }
-        let samples = samples(engine, rule, finding, time, left()).await;
-        found.push((finding, samples));
+        let candidates = candidates(engine, rule, finding, time, left()).await;
+        found.push((finding, candidates));
     }
     let mut diagnosis = Diagnosis::default();
     if !found.is_empty() && !rule.text.why {
@@ -64,8 +64,12 @@ pub(super) async fn add(
         let answer = causes(engine, rule, Query::default(), range, left()).await;
         diagnosis = answer.unwrap_or_default();
     }
-    for (finding, mut samples) in found {
-        let cause = finding.cause.as_ref().or_else(|| cause_of(finding, &samples, &diagnosis));
+    for (finding, candidates) in found {
+        let cause = finding
+            .cause
+            .as_ref()
+            .or_else(|| cause_of(finding, &candidates.witnesses(rule), &diagnosis));
+        let mut samples = candidates.samples(cause);
         samples.truncate(SAMPLES);
         let example = cause.and_then(|cause| cause.evidence.first()?.journeys.first().cloned());
         finding.evidence = Some(AlertEvidence {
@@ -94,34 +98,70 @@ fn is_due(finding: &Finding, alert: Option<&Alert>, time: UnixNanos) -> bool {
     is_wanted && time.since(evidence.time) >= evidence.time.since(fired).max(CAUSE_RETRY_MIN_NS)
 }
 
-/// Errors come first, then warnings, then slow spans. Different messages come before repeats.
-async fn samples(
+/// The newest records of a finding, or those that matter most for its table.
+async fn candidates(
     engine: &QueryEngine,
     rule: &Rule,
     finding: &Finding,
     time: UnixNanos,
     timeout: Duration,
-) -> Vec<Record> {
-    let Some(text) = finding.records.as_deref() else { return Vec::new() };
-    // Slow records may also fail, for another reason.
-    let is_duration =
-        |test: &Predicate| matches!(test, Predicate::Field { field: Field::Duration, .. });
-    let slowest =
-        rule.query.filter.has_test(is_duration).then(|| "| sort duration desc".to_owned());
-    let order = rule.query.order_of_examples().or(slowest);
+) -> Candidates {
+    let Some(text) = finding.records.as_deref() else { return Candidates::default() };
+    let order = rule.query.order_of_examples();
     let sorted = order.and_then(|order| Query::parse(&format!("{text} {order}")).ok());
     let is_sorted = sorted.is_some();
-    let Ok(query) = sorted.map_or_else(|| Query::parse(text), Ok) else { return Vec::new() };
+    let Ok(query) = sorted.map_or_else(|| Query::parse(text), Ok) else {
+        return Candidates::default();
+    };
     let window = rule.window_at(time);
     let (start, end) = (Some(window.start), Some(window.end));
     let request = SearchRequest { query, start, end, limit: CANDIDATES, ..Default::default() };
     let answer =
         within(timeout, engine.with_timeout(timeout).search(&rule.id.tenant, request)).await;
-    let mut records = answer.map(|answer| answer.records).unwrap_or_default();
-    if is_sorted {
+    Candidates { records: answer.map(|answer| answer.records).unwrap_or_default(), is_sorted }
+}
+
+#[derive(Default)]
+struct Candidates {
+    records: Vec<Record>,
+    /// Whether those that matter most for the table come first, and not the newest.
+    is_sorted: bool,
+}
+
+impl Candidates {
+    /// The records whose requests decide the cause. Slow ones may also fail, for another reason.
+    fn witnesses(&self, rule: &Rule) -> Vec<Record> {
+        let is_on_duration =
+            |test: &Predicate| matches!(test, Predicate::Field { field: Field::Duration, .. });
+        let mut records = self.records.clone();
+        if !self.is_sorted && !rule.query.filter.has_test(is_on_duration) {
+            records = worst_first(records);
+        }
         records.truncate(WITNESSES);
-        return records;
+        records
     }
+
+    /// The records in the order in which an alert shows them.
+    fn samples(mut self, cause: Option<&Cause>) -> Vec<Record> {
+        let duration_ns = |record: &Record| match record {
+            Record::Span(span) => span.duration_ns,
+            Record::Log(_) => 0,
+        };
+        let is_delay = |cause: &Cause| cause.kind == CauseKind::Slow && cause.failed_requests == 0;
+        let has_spans = self.records.iter().any(|record| duration_ns(record) > 0);
+        if self.is_sorted {
+            self.records
+        } else if has_spans && cause.is_some_and(is_delay) {
+            self.records.sort_by_key(|record| Reverse(duration_ns(record)));
+            self.records
+        } else {
+            worst_first(self.records)
+        }
+    }
+}
+
+/// Errors come first, then warnings, then slow spans. Different messages come before repeats.
+fn worst_first(mut records: Vec<Record>) -> Vec<Record> {
     records.sort_by_key(|record| match record {
         Record::Span(span) => Reverse((record.is_error(), false, span.duration_ns)),
         Record::Log(log) => Reverse((record.is_error(), log.severity >= Severity::WARN, 0)),
@@ -132,7 +172,7 @@ async fn samples(
     });
     let has_error = first.first().is_some_and(Record::is_error);
     let all = first.into_iter().chain(repeated);
-    all.filter(|record| record.is_error() || !has_error).take(WITNESSES).collect()
+    all.filter(|record| record.is_error() || !has_error).collect()
 }
 
 /// The cause that has hurt the requests of most records of a finding. Where ids cannot tell, it is

@@ -1,12 +1,13 @@
 //! Turns rows and causes into findings, and bounds their number.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ops::Range;
 
 use needle_storage::model::UnixNanos;
 use twox_hash::XxHash3_64;
 
 use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
+use super::cause_labels;
 use super::rule::{ALERTS_CUT, Labels, RULE_FAILED, Rule, label_name};
 use crate::language::condition_text;
 use crate::output::plain_text::{cell_text, one_line};
@@ -100,7 +101,7 @@ impl Finding {
 /// others take the free places.
 pub(super) struct Collector<'a> {
     rule: &'a Rule,
-    known: &'a BTreeSet<Labels>,
+    known: &'a KnownAlerts,
     /// The hashes of the labels so far. Of several rows with the same labels, the first counts.
     seen: HashSet<u64>,
     kept: Vec<Finding>,
@@ -108,8 +109,7 @@ pub(super) struct Collector<'a> {
 }
 
 impl<'a> Collector<'a> {
-    /// `known` comes from [`known_labels`].
-    pub(super) fn new(rule: &'a Rule, known: &'a BTreeSet<Labels>) -> Collector<'a> {
+    pub(super) fn new(rule: &'a Rule, known: &'a KnownAlerts) -> Collector<'a> {
         Collector { rule, known, seen: HashSet::new(), kept: Vec::new(), new: Vec::new() }
     }
 
@@ -138,7 +138,7 @@ impl<'a> Collector<'a> {
                 _ => text.clone(),
             };
             let shown: Vec<String> = groups.iter().zip(&texts).map(label).collect();
-            self.add(names.iter().zip(&shown), |labels| {
+            self.add(labels_of(rule, names.iter().zip(&shown)), |labels| {
                 let named = |at: &usize| (columns[*at].name.as_str(), text(at));
                 let values: Vec<(&str, String)> = values.iter().map(named).collect();
                 let groups = groups.iter().zip(&texts).map(|(at, text)| {
@@ -155,9 +155,8 @@ impl<'a> Collector<'a> {
     /// Adds the causes of the rule's window.
     pub(super) fn add_causes(&mut self, causes: Vec<Cause>) {
         let rule = self.rule;
-        let names = label_names(rule, ["service", "kind", "operation", "number"].into_iter());
-        for (cause, groups) in causes.iter().zip(self.groups_of(&causes, &names)) {
-            self.add(names.iter().zip(&groups), |labels| Finding {
+        for (cause, labels) in causes.iter().zip(cause_labels::of(rule, self.known, &causes)) {
+            self.add(labels, |labels| Finding {
                 values: Labels::from([("requests".to_owned(), cause.requests.to_string())]),
                 records: records_of(cause),
                 cause: Some(cause.clone()),
@@ -171,51 +170,11 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// The values that tell each cause from the others. The oldest cause of a service has only that
-    /// service. Causes with the same kind and operation get a number.
-    fn groups_of(&self, causes: &[Cause], names: &[String]) -> Vec<Vec<String>> {
-        let is_known =
-            |groups: &[String]| self.known.contains(&self.labels(names.iter().zip(groups)));
-        let mut all = Vec::from_iter(causes.iter().map(|cause| {
-            let operation = cause.operation.clone().unwrap_or_default();
-            vec![cause.service.clone(), needle_api::name_of(cause.kind), operation]
-        }));
-        let mut by_age = Vec::from_iter(0..causes.len());
-        by_age.sort_by_key(|at| (causes[*at].began, &causes[*at].operation));
-        let mut services = HashSet::new();
-        let mut counts: HashMap<Vec<String>, usize> = HashMap::new();
-        for at in by_age {
-            // An alert keeps its labels when the older one has ended.
-            let has_twin = all.iter().filter(|other| **other == all[at]).count() > 1;
-            let was_younger = is_known(&all[at]) && !(has_twin && is_known(&all[at][..1]));
-            if services.insert(&causes[at].service) && !was_younger {
-                all[at].truncate(1);
-            }
-            let count = counts.entry(all[at].clone()).or_default();
-            *count += 1;
-            all[at].extend((*count > 1).then(|| count.to_string()));
-        }
-        all
-    }
-
-    fn labels<'t>(&self, groups: impl Iterator<Item = (&'t String, &'t String)>) -> Labels {
-        // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
-        let groups = groups.filter(|(_, value)| !value.is_empty());
-        let mut labels = self.rule.labels();
-        labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
-        labels
-    }
-
-    fn add<'t>(
-        &mut self,
-        groups: impl Iterator<Item = (&'t String, &'t String)>,
-        finding: impl FnOnce(Labels) -> Finding,
-    ) {
-        let labels = self.labels(groups);
+    fn add(&mut self, labels: Labels, finding: impl FnOnce(Labels) -> Finding) {
         if !self.seen.insert(fingerprint(&labels)) {
             return;
         }
-        if self.known.contains(&labels) {
+        if self.known.contains_key(&labels) {
             self.kept.push(finding(labels));
         } else if self.new.len() < self.rule.limit {
             self.new.push(finding(labels));
@@ -261,10 +220,12 @@ impl<'a> Collector<'a> {
     }
 }
 
-/// The labels of the alerts that count towards the limit of a rule.
-pub(super) fn known_labels(alerts: &[Alert]) -> BTreeSet<Labels> {
+/// The summaries of the alerts that count towards the limit of a rule, by their labels.
+pub(super) type KnownAlerts = BTreeMap<Labels, String>;
+
+pub(super) fn known_alerts(alerts: &[Alert]) -> KnownAlerts {
     let counted = alerts.iter().filter(|alert| alert.page != AlertPage::Rules);
-    counted.map(|alert| alert.labels.clone()).collect()
+    counted.map(|alert| (alert.labels.clone(), alert.summary.clone())).collect()
 }
 
 /// The time range of the evidence of a finding.
@@ -317,8 +278,20 @@ fn of_row(
     Finding { records: records.filter(|_| !finding.is_absence()), ..finding }
 }
 
+/// The labels of a rule, with those of some groups.
+pub(super) fn labels_of<'t>(
+    rule: &Rule,
+    groups: impl Iterator<Item = (&'t String, &'t String)>,
+) -> Labels {
+    // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
+    let groups = groups.filter(|(_, value)| !value.is_empty());
+    let mut labels = rule.labels();
+    labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
+    labels
+}
+
 /// A label for each column. One whose name is taken gets the prefix `group_`.
-fn label_names<'c>(rule: &Rule, columns: impl Iterator<Item = &'c str>) -> Vec<String> {
+pub(super) fn label_names<'c>(rule: &Rule, columns: impl Iterator<Item = &'c str>) -> Vec<String> {
     let mut taken: BTreeSet<String> = rule.labels().into_keys().collect();
     let free = |column| {
         let mut name = label_name(column);

@@ -18,6 +18,7 @@
 //! has the schedule, and sends the alerts.
 
 mod alert;
+mod cause_labels;
 mod evaluate;
 mod evidence;
 mod findings;

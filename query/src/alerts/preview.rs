@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::Alert;
 use super::evaluate::find;
-use super::findings::{Collector, Evaluation, known_labels};
+use super::findings::{Collector, Evaluation, known_alerts};
 use super::queries::table;
 use super::rule::Rule;
 use super::state::RuleState;
@@ -163,7 +163,7 @@ fn widen_for_causes(rule: &mut Rule, length_ns: u64) -> Option<String> {
 
 impl Run {
     async fn one(mut self, engine: &QueryEngine, timeout: Duration) -> Result<Run, QueryError> {
-        let known = known_labels(&self.state.alerts);
+        let known = known_alerts(&self.state.alerts);
         self.apply(find(engine, &self.rule, known, self.next, timeout).await?);
         Ok(self)
     }
@@ -195,7 +195,7 @@ impl Run {
         }
         let rule = self.rule.clone();
         for start in starts {
-            let known = known_labels(&self.state.alerts);
+            let known = known_alerts(&self.state.alerts);
             let mut collector = Collector::new(&rule, &known);
             collector.add_rows(&table.columns[1..], buckets.remove(&start).into_iter().flatten());
             self.apply(collector.finish(self.next, &table.completeness, table.notes.clone()));

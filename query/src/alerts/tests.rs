@@ -221,27 +221,29 @@ fn two_faults_of_one_service_are_two_alerts_and_each_alert_has_the_cause_of_its_
 }
 
 #[test]
-fn causes_of_one_kind_and_operation_each_keep_an_alert() {
-    for errors_from in [105.0, 120.0] {
+fn each_cause_of_one_operation_keeps_its_alert_while_the_others_end() {
+    for ends in [[95.0, 120.0, 120.0], [120.0, 95.0, 120.0], [120.0, 120.0, 95.0]] {
         let faults = |it: &mut Fate| {
             it.route = "POST /order";
             it.of("cart").step = Some("check");
+            let minute = it.minute;
             match (4.0 * it.lot) as u8 {
-                0 if it.minute > errors_from => it.of("cart").status = Some(500),
-                1 if it.minute > 111.0 => it.of("cart").queries = 90,
-                2 if it.minute > 111.0 => it.of("cart").step = None,
+                0 if (85.0..ends[0]).contains(&minute) => it.of("cart").status = Some(500),
+                1 if (88.0..ends[1]).contains(&minute) => it.of("cart").queries = 90,
+                2 if (88.0..ends[2]).contains(&minute) => it.of("cart").step = None,
                 _ => {}
             }
         };
-        let store = TestStore::of_records(&shop::records(1, &|_| 24.0, &faults));
+        let store = TestStore::of_records(&shop::records(1, &|_| 12.0, &faults));
         let rule = rule("", "why = true");
         let mut state = RuleState::new(&rule);
-        let [first, next] = [115.0, 115.5].map(|minute| {
+        let [first, later] = [95.0, 102.0].map(|minute| {
             step(&store, &rule, &mut state, at_minute(minute));
-            BTreeSet::from_iter(state.alerts.iter().map(|alert| alert.labels.clone()))
+            let verb = |alert: &Alert| alert.summary.split(' ').nth(1).map(str::to_owned);
+            BTreeSet::from_iter(state.alerts.iter().map(|it| (it.labels.clone(), verb(it))))
         });
-        assert_eq!(first.len(), 2 + usize::from(errors_from < 115.0), "{:#?}", state.alerts);
-        assert_eq!(first, next);
+        assert_eq!((first.len(), later.len()), (3, 2), "{first:#?} {later:#?}");
+        assert!(later.is_subset(&first), "{first:#?} {later:#?}");
     }
 }
 
@@ -252,7 +254,11 @@ fn a_delay_is_not_the_cause_of_usual_errors() {
         it.of("cart").own_ms += if it.minute > 110.0 { 9_000.0 } else { 0.0 };
     };
     let store = TestStore::of_records(&shop::records(1, &|_| 10.0, &faults));
-    for (query, kind) in [("status:error", None), ("duration>5s", Some("slow"))] {
+    for (query, kind) in [
+        ("status:error", None),
+        ("duration>5s", Some("slow")),
+        ("status:error OR duration>5s", Some("slow")),
+    ] {
         let rule = rule(query, "");
         let mut state = RuleState::new(&rule);
         step(&store, &rule, &mut state, at_minute(115.0));
@@ -278,7 +284,7 @@ fn the_preview_equals_the_evaluations_one_by_one() {
         let (mut state, mut time) = (RuleState::new(&rule), start);
         while time < end {
             time = rule.next_after(time);
-            let known = findings::known_labels(&state.alerts);
+            let known = findings::known_alerts(&state.alerts);
             let found = store.runtime.block_on(async {
                 evaluate::find(&store.engine(), &rule, known, time, TIMEOUT).await
             });

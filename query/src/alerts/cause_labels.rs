@@ -1,0 +1,71 @@
+//! Gives each cause of a rule with `why` the labels of its alert.
+//!
+//! The first cause of a service has only that service. A further one also has its kind and its
+//! operation, and a number if these are taken. A cause keeps its labels while others come and go.
+
+use std::collections::HashSet;
+
+use super::findings::{KnownAlerts, label_names, labels_of};
+use super::rule::{Labels, Rule};
+use crate::response::Cause;
+
+/// The labels that a cause may have, without a number.
+struct Choices {
+    short: Labels,
+    long: Labels,
+}
+
+/// The labels of each cause, in the order of the causes.
+pub(super) fn of(rule: &Rule, known: &KnownAlerts, causes: &[Cause]) -> Vec<Labels> {
+    let names = label_names(rule, ["service", "kind", "operation", "number"].into_iter());
+    let number_name = &names[3];
+    let choices = Vec::from_iter(causes.iter().map(|cause| {
+        let operation = cause.operation.clone().unwrap_or_default();
+        let values = [cause.service.clone(), needle_api::name_of(cause.kind), operation];
+        let first = |count| labels_of(rule, names.iter().zip(&values).take(count));
+        Choices { short: first(1), long: first(values.len()) }
+    }));
+    let mut by_age = Vec::from_iter(0..causes.len());
+    by_age.sort_by_key(|at| (causes[*at].began, &causes[*at].operation));
+
+    // A cause has no id, so an alert goes on with the cause whose summary is most like its own.
+    let mut pairs = Vec::new();
+    for (labels, summary) in known {
+        let mut unnumbered = labels.clone();
+        unnumbered.remove(number_name);
+        for &at in &by_age {
+            if unnumbered == choices[at].short || unnumbered == choices[at].long {
+                pairs.push((similarity(summary, &causes[at].summary), at, labels));
+            }
+        }
+    }
+    pairs.sort_by(|one, other| other.0.total_cmp(&one.0));
+    let mut chosen = vec![None; causes.len()];
+    let mut taken = HashSet::new();
+    for (_, at, labels) in pairs {
+        if chosen[at].is_none() && taken.insert(labels.clone()) {
+            chosen[at] = Some(labels.clone());
+        }
+    }
+
+    by_age.retain(|at| chosen[*at].is_none());
+    for at in by_age {
+        let Choices { short, long } = &choices[at];
+        let numbered = (2..=causes.len()).map(|number| {
+            let mut labels = long.clone();
+            labels.insert(number_name.clone(), number.to_string());
+            labels
+        });
+        let mut all = [short.clone(), long.clone()].into_iter().chain(numbered);
+        chosen[at] = all.find(|labels| taken.insert(labels.clone()));
+    }
+    chosen.into_iter().map(|labels| labels.expect("there are more labels than causes")).collect()
+}
+
+/// The share of their words that two summaries have in common. Figures change, and do not count.
+fn similarity(one: &str, other: &str) -> f64 {
+    let is_word = |word: &&str| !word.starts_with(|first: char| first.is_ascii_digit());
+    let [one, other] =
+        [one, other].map(|text| HashSet::<&str>::from_iter(text.split(' ').filter(is_word)));
+    one.intersection(&other).count() as f64 / one.union(&other).count().max(1) as f64
+}
