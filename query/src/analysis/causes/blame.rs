@@ -5,7 +5,7 @@
 //! its four users, and a caller beats a callee that serves others well. Each label also has a
 //! *cost*, which decides between labels with the same rows.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use indexmap::IndexMap;
@@ -53,7 +53,9 @@ pub(super) fn assign(timeline: &Timeline, table: &Table, findings: &mut [Finding
         let Some(side) = open[at].take() else { continue };
         let versions = versions.get_or_insert_with(|| first_requests_of_versions(timeline));
         let winners = winners.entry(side).or_default();
-        let question = Question { timeline, finding: &findings[at], side, versions };
+        let hurt = findings[at].rise.hurt.iter();
+        let instances = hurt.map(|point| timeline.visit(point).process.instance).collect();
+        let question = Question { timeline, finding: &findings[at], side, versions, instances };
         let Some((label, blame)) = question.answer(table, winners) else { continue };
         winners.push(label);
         findings[at].blame = blame;
@@ -161,6 +163,8 @@ struct Question<'a> {
     finding: &'a Finding,
     side: Side,
     versions: &'a Versions,
+    /// The instances that have bad rows of the finding.
+    instances: HashSet<Name>,
 }
 
 impl Question<'_> {
@@ -220,7 +224,10 @@ impl Question<'_> {
             labels.read(self.side, series.measure, point);
             let is_bad = is_bad(point);
             // A faulty instance without this symptom shows that another one has its own fault.
-            let takes = |it: &Label| is_bad || !matches!(it.narrowed, Narrowed::Instance(_));
+            let takes = |it: &Label| match it.narrowed {
+                Narrowed::Instance(instance) => is_bad || self.instances.contains(&instance),
+                _ => true,
+            };
             if winners.iter().any(|winner| takes(winner) && labels.has(winner)) {
                 continue;
             }

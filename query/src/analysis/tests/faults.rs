@@ -233,13 +233,19 @@ fn the_fields_of_a_cause_are_those_of_all_its_messages() {
 }
 
 #[test]
-fn each_of_two_instances_is_named_for_its_own_error() {
-    let causes = check(2, |plan| {
-        plan.pod = if plan.pod == "a" { "a" } else { "b" };
-        let error = if plan.pod == "a" { "unknown currency" } else { "disk full" };
-        let share = if plan.pod == "a" { 0.3 } else { 0.9 };
-        plan.error = Some(error).filter(|_| plan.minute > 80.0 && plan.lot < share);
-    });
-    let instances = causes.iter().filter_map(|cause| cause.culprit.as_ref()?.instance.as_deref());
-    assert_eq!(Vec::from_iter(instances), ["b", "a"]);
+fn a_second_error_names_an_instance_only_if_the_other_one_never_has_it() {
+    for (is_in_both, expected) in [(false, &["b", "a"][..]), (true, &["b"])] {
+        let causes = check(2, |plan| {
+            plan.pod = if plan.pod == "a" { "a" } else { "b" };
+            plan.error = match plan.pod {
+                _ if plan.minute < 80.0 => None,
+                "b" if plan.lot < 0.9 => Some("disk full"),
+                "b" if plan.lot > 0.97 && is_in_both => Some("unknown currency"),
+                "a" if plan.lot < 0.3 => Some("unknown currency"),
+                _ => None,
+            };
+        });
+        let instances = causes.iter().filter_map(|it| it.culprit.as_ref()?.instance.as_deref());
+        assert_eq!(Vec::from_iter(instances), expected);
+    }
 }
