@@ -7,7 +7,8 @@ use needle_storage::model::UnixNanos;
 
 use super::alert::Alert;
 use super::evidence;
-use super::findings::{Collector, Evaluation, KnownAlerts, known_alerts};
+use super::findings::{Collector, Evaluation, known_alerts};
+use super::labels::KnownAlerts;
 use super::queries::{causes, table};
 use super::rule::Rule;
 use crate::blocking;

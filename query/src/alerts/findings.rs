@@ -1,13 +1,12 @@
 //! Turns rows and causes into findings, and bounds their number.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::ops::Range;
 
 use needle_storage::model::UnixNanos;
-use twox_hash::XxHash3_64;
 
 use super::alert::{Alert, AlertEvidence, AlertPage, fingerprint};
-use super::cause_labels;
+use super::labels::{KnownAlerts, VALUE_BYTES_MAX, label_names, labels_of, labels_of_causes};
 use super::rule::{ALERTS_CUT, Labels, RULE_FAILED, Rule, label_name};
 use crate::language::condition_text;
 use crate::output::plain_text::{cell_text, one_line};
@@ -17,7 +16,6 @@ use crate::response::{Cause, CauseKind, Completeness, CompletenessState, Culprit
 
 /// Stands for an empty text.
 const EMPTY: &str = "\"\"";
-const VALUE_BYTES_MAX: usize = 200;
 const SUMMARY_BYTES_MAX: usize = 1000;
 /// A longer query would make a link that chat programs cut.
 const ROW_QUERY_BYTES_MAX: usize = 1500;
@@ -155,7 +153,7 @@ impl<'a> Collector<'a> {
     /// Adds the causes of the rule's window.
     pub(super) fn add_causes(&mut self, causes: Vec<Cause>) {
         let rule = self.rule;
-        for (cause, labels) in causes.iter().zip(cause_labels::of(rule, self.known, &causes)) {
+        for (cause, labels) in causes.iter().zip(labels_of_causes(rule, self.known, &causes)) {
             self.add(labels, |labels| Finding {
                 values: Labels::from([("requests".to_owned(), cause.requests.to_string())]),
                 records: records_of(cause),
@@ -220,9 +218,6 @@ impl<'a> Collector<'a> {
     }
 }
 
-/// The summaries of the alerts that count towards the limit of a rule, by their labels.
-pub(super) type KnownAlerts = BTreeMap<Labels, String>;
-
 pub(super) fn known_alerts(alerts: &[Alert]) -> KnownAlerts {
     let counted = alerts.iter().filter(|alert| alert.page != AlertPage::Rules);
     counted.map(|alert| (alert.labels.clone(), alert.summary.clone())).collect()
@@ -276,37 +271,4 @@ fn of_row(
     let finding =
         Finding { values: values.collect(), ..Finding::new(rule, labels, &summary, page) };
     Finding { records: records.filter(|_| !finding.is_absence()), ..finding }
-}
-
-/// The labels of a rule, with those of some groups.
-pub(super) fn labels_of<'t>(
-    rule: &Rule,
-    groups: impl Iterator<Item = (&'t String, &'t String)>,
-) -> Labels {
-    // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
-    let groups = groups.filter(|(_, value)| !value.is_empty());
-    let mut labels = rule.labels();
-    labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
-    labels
-}
-
-/// A label for each column. One whose name is taken gets the prefix `group_`.
-pub(super) fn label_names<'c>(rule: &Rule, columns: impl Iterator<Item = &'c str>) -> Vec<String> {
-    let mut taken: BTreeSet<String> = rule.labels().into_keys().collect();
-    let free = |column| {
-        let mut name = label_name(column);
-        while !taken.insert(name.clone()) {
-            name.insert_str(0, "group_");
-        }
-        name
-    };
-    columns.map(free).collect()
-}
-
-/// A value that is changed for its label gets its hash, so that it stays apart from others.
-fn label_value(value: &str) -> String {
-    match one_line(value, VALUE_BYTES_MAX) {
-        same if same == value => same,
-        changed => format!("{changed} #{:08x}", XxHash3_64::oneshot(value.as_bytes()) as u32),
-    }
 }

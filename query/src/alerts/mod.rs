@@ -18,10 +18,10 @@
 //! has the schedule, and sends the alerts.
 
 mod alert;
-mod cause_labels;
 mod evaluate;
 mod evidence;
 mod findings;
+mod labels;
 mod preview;
 mod queries;
 mod quotes;

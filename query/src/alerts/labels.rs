@@ -1,13 +1,53 @@
-//! Gives each cause of a rule with `why` the labels of its alert.
+//! Gives each row and each cause the labels of its alert.
 //!
 //! The first cause of a service has only that service. A further one also has its kind and its
 //! operation, and a number if these are taken. A cause keeps its labels while others come and go.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use super::findings::{KnownAlerts, label_names, labels_of};
-use super::rule::{Labels, Rule};
+use twox_hash::XxHash3_64;
+
+use super::rule::{Labels, Rule, label_name};
+use crate::output::plain_text::one_line;
 use crate::response::Cause;
+
+pub(super) const VALUE_BYTES_MAX: usize = 200;
+
+/// The summaries of the alerts that count towards the limit of a rule, by their labels.
+pub(super) type KnownAlerts = BTreeMap<Labels, String>;
+
+/// The labels of a rule, with those of some groups.
+pub(super) fn labels_of<'t>(
+    rule: &Rule,
+    groups: impl Iterator<Item = (&'t String, &'t String)>,
+) -> Labels {
+    // Alertmanager removes a label without a value (`removeEmptyLabels` in `api/v2/api.go`).
+    let groups = groups.filter(|(_, value)| !value.is_empty());
+    let mut labels = rule.labels();
+    labels.extend(groups.map(|(name, value)| (name.clone(), label_value(value))));
+    labels
+}
+
+/// A label for each column. One whose name is taken gets the prefix `group_`.
+pub(super) fn label_names<'c>(rule: &Rule, columns: impl Iterator<Item = &'c str>) -> Vec<String> {
+    let mut taken: BTreeSet<String> = rule.labels().into_keys().collect();
+    let free = |column| {
+        let mut name = label_name(column);
+        while !taken.insert(name.clone()) {
+            name.insert_str(0, "group_");
+        }
+        name
+    };
+    columns.map(free).collect()
+}
+
+/// A value that is changed for its label gets its hash, so that it stays apart from others.
+fn label_value(value: &str) -> String {
+    match one_line(value, VALUE_BYTES_MAX) {
+        same if same == value => same,
+        changed => format!("{changed} #{:08x}", XxHash3_64::oneshot(value.as_bytes()) as u32),
+    }
+}
 
 /// The labels that a cause may have, without a number.
 struct Choices {
@@ -16,7 +56,7 @@ struct Choices {
 }
 
 /// The labels of each cause, in the order of the causes.
-pub(super) fn of(rule: &Rule, known: &KnownAlerts, causes: &[Cause]) -> Vec<Labels> {
+pub(super) fn labels_of_causes(rule: &Rule, known: &KnownAlerts, causes: &[Cause]) -> Vec<Labels> {
     let names = label_names(rule, ["service", "kind", "operation", "number"].into_iter());
     let number_name = &names[3];
     let choices = Vec::from_iter(causes.iter().map(|cause| {
