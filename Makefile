@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
-.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
+.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -125,6 +125,9 @@ bench-grafana: ## cost of LogQL and TraceQL beside the same questions in needle'
 
 bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of a very large one
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --journey $(or $(JOURNEY),100000)
+
+bench-kafka: ## cost of the same messages in 200 partitions and in 4
+	@$(CARGO) bench --bench figures -- --seed $(SEED) --kafka
 
 bench-lines: ## cost and size of text lines beside deflate, and their cost through other protocols
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines --data "$(DATA)"

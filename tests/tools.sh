@@ -7,7 +7,7 @@ goal=${1:-test}
 missing=""
 need() { missing="$missing $1"; }
 
-command -v cc >/dev/null || need build-essential
+command -v c++ >/dev/null && perl -MIPC::Cmd -e 1 2>/dev/null || need build-essential
 command -v python3 >/dev/null || need python3
 python3 -c 'import ensurepip, venv' 2>/dev/null || need python3-venv
 command -v less >/dev/null || need less

@@ -15,6 +15,13 @@ fi
 venv=$(sh deploy/dist/venv.sh zigbuild-venv deploy/dist/requirements.txt)
 target=$(dirname "$venv")
 
+# cargo-zigbuild names its compiler in a variable of the target. The `configure` of librdkafka reads
+# only CC, and would otherwise use the headers of this machine's glibc.
+export CC="$venv/zig-cc"
+printf '#!/bin/sh\nexec cargo-zigbuild zig cc -- -target %s "$@"\n' \
+    "$(uname -m)-linux-gnu.$glibc" >"$CC"
+chmod +x "$CC"
+
 # cargo-zigbuild starts Zig as `python3 -m ziglang`, and reads the version of glibc from the end of
 # the target's name.
 PATH="$venv/bin:$PATH" cargo-zigbuild zigbuild --locked --profile dist -p needle \

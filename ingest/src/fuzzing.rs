@@ -9,7 +9,7 @@ use needle_storage::model::Tenant;
 
 use crate::settings::IngestSettings;
 use crate::sources::drivers::batch::{Body, MESSAGE};
-use crate::sources::kafka::{self, KafkaFetch, KafkaMessage};
+use crate::sources::kafka::{self, KafkaMessage, KafkaRun};
 use crate::sources::{Cut, Source};
 use crate::tenant_limits::TenantLimits;
 
@@ -64,21 +64,8 @@ pub fn batch(
     Some((stream.format, body.bytes))
 }
 
-/// The messages in record batches of Kafka, which decompress to at most `limit` bytes each.
-pub fn kafka_messages(batches: Vec<u8>, limit: usize) -> Vec<KafkaMessage> {
-    let mut held =
-        TenantLimits::of(&IngestSettings::default()).empty_reservation(&Tenant::default());
-    let fetch = KafkaFetch { offset: 1, batches: batches.into(), aborted: vec![(0, 0)] };
-    kafka::batches::read(fetch, limit, &mut held).map(|it| it.0).unwrap_or_default()
-}
-
-/// A record batch of Kafka with the right length and checksum for all that follows them.
-pub fn kafka_batch(base: i64, checked: &[u8]) -> Vec<u8> {
-    let (length, sum) = (checked.len() as u32 + 9, crc32c::crc32c(checked));
-    [&base.to_be_bytes()[..], &length.to_be_bytes(), &[2; 5], &sum.to_be_bytes(), checked].concat()
-}
-
 /// The bodies that the log stores for messages of Kafka.
 pub fn kafka_bodies(messages: Vec<KafkaMessage>) -> Vec<(BodyFormat, Vec<u8>)> {
-    kafka::requests(messages).into_iter().map(|(_, format, body)| (format, body.bytes)).collect()
+    let run = KafkaRun { topic: String::new(), partition: 0, messages };
+    kafka::requests(&[run], usize::MAX).into_iter().map(|it| (it.format, it.body.bytes)).collect()
 }

@@ -42,5 +42,5 @@ pub use service::Ingest;
 pub use settings::IngestSettings;
 pub use sources::drivers::batch::Report;
 pub use sources::drivers::stream::Client;
-pub use sources::kafka::{KafkaFetch, KafkaMessage, KafkaOrigin};
+pub use sources::kafka::{KafkaMessage, KafkaRejections, KafkaRun};
 pub use sources::{SOURCES, Source};

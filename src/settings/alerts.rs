@@ -11,7 +11,7 @@ use super::Settings;
 use crate::exit::ConfigError;
 
 const ALERTS_PATH: &str = "/api/v2/alerts";
-const HIDDEN: &str = "***";
+pub(super) const HIDDEN: &str = "***";
 
 /// How alert rules are evaluated.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -53,6 +53,7 @@ pub(crate) fn effective(
     }
     settings.catalog = settings.catalog.as_deref().map(needle_storage::catalog_without_password);
     settings.hide_secrets_of_receivers();
+    settings.hide_secrets_of_kafka();
     let values = serde_json::to_value(&settings).map_err(|error| ConfigError(error.to_string()))?;
     let mut flat = Vec::new();
     flatten("", &values, &mut flat);

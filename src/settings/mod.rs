@@ -1,6 +1,7 @@
 //! Loads the settings: defaults, then the file, the environment and flags. Each crate defines its
 //! own settings, and this module combines them.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
@@ -35,6 +36,7 @@ pub(crate) use effective::{EffectiveSetting, effective};
 pub(crate) use flags::ServeFlags;
 pub(crate) use memory::MemoryPlan;
 pub(crate) use retention::RetentionTable;
+pub(crate) use sources::KafkaStart;
 
 /// The value of `--insecure-listen` that confirms the risk.
 const INSECURE_PHRASE: &str = "i-understand";
@@ -60,12 +62,16 @@ pub(crate) struct Settings {
     /// The address for the forward protocol of Fluentd and Fluent Bit. Example:
     /// `"127.0.0.1:24224"`.
     pub(crate) forward: Option<String>,
-    /// The Kafka brokers to read from. Example: `["kafka.example:9092"]`.
+    /// The Kafka brokers to read from. The table `[kafka_properties]` sets further properties of
+    /// librdkafka. Example: `["kafka.example:9092"]`.
     pub(crate) kafka: Vec<String>,
-    /// The topics with log lines or OTLP. Example: `["logs"]`.
+    /// The topics with log lines or OTLP. A regular expression begins with `^`.
+    /// Example: `["logs"]`.
     pub(crate) kafka_topics: Vec<String>,
-    /// The name under which needle keeps its offsets. A new one reads the topics from their start.
+    /// The consumer group, and the name of needle's offsets. A new one reads the topics again.
     pub(crate) kafka_group: String,
+    /// Where a new group or topic begins: at the `oldest` message, or behind the `newest`.
+    pub(crate) kafka_start: KafkaStart,
     /// The tenant of the records from Kafka.
     pub(crate) kafka_tenant: String,
     /// Whether the brokers use TLS.
@@ -78,12 +84,17 @@ pub(crate) struct Settings {
     pub(crate) kafka_cert: Option<PathBuf>,
     /// The private key of that certificate (PEM). Example: `"/etc/needle/kafka-key.pem"`.
     pub(crate) kafka_key: Option<PathBuf>,
-    /// The SASL mechanism: `plain`, `scram-sha-256` or `scram-sha-512`. Example: `"plain"`.
+    /// The SASL mechanism: `plain`, `scram-sha-256`, `scram-sha-512`, `oauthbearer` or
+    /// `aws-msk-iam`. Example: `"plain"`.
     pub(crate) kafka_sasl: Option<String>,
     /// The user for SASL. Example: `"needle"`.
     pub(crate) kafka_user: Option<String>,
-    /// The file with the password of that user. Example: `"/etc/needle/kafka-password"`.
+    /// The file with the password of that user, or with a token.
+    /// Example: `"/etc/needle/kafka-password"`.
     pub(crate) kafka_password_file: Option<PathBuf>,
+    /// Further properties of librdkafka.
+    #[serde(deserialize_with = "sources::properties")]
+    pub(crate) kafka_properties: BTreeMap<String, String>,
     /// What this node of a cluster does: `ingest`, `index`, `query`, several of them, or `all`,
     /// which is the default. Example: `"ingest,index"`.
     pub(crate) role: Option<String>,
@@ -219,6 +230,8 @@ impl Default for Settings {
             kafka_sasl: None,
             kafka_user: None,
             kafka_password_file: None,
+            kafka_properties: BTreeMap::new(),
+            kafka_start: KafkaStart::Oldest,
             role: None,
             store: None,
             catalog: None,

@@ -1,11 +1,15 @@
 //! Reads the settings of the protocols that have a port of their own, and those of Kafka.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use needle_ingest::Source;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
+use super::alerts::HIDDEN;
 use super::{INSECURE_PHRASE, Settings};
 use crate::exit::ConfigError;
 
@@ -15,13 +19,16 @@ pub(crate) struct KafkaFlags {
     /// Kafka brokers to read from, e.g. kafka:9092; separated by commas
     #[arg(long, env = "NEEDLE_KAFKA", value_name = "HOST:PORT", value_delimiter = ',')]
     kafka: Vec<String>,
-    /// Topics with log lines or OTLP; separated by commas
+    /// Topics with log lines or OTLP, or patterns such as ^logs-.*; separated by commas
     #[arg(long, env = "NEEDLE_KAFKA_TOPICS", value_name = "TOPIC", value_delimiter = ',')]
     kafka_topics: Vec<String>,
-    /// Name under which needle keeps its offsets; a new one reads the topics from their start
+    /// Consumer group, and name of needle's offsets; a new one reads the topics again
     /// [default: needle]
     #[arg(long, env = "NEEDLE_KAFKA_GROUP", value_name = "NAME")]
     kafka_group: Option<String>,
+    /// Where a new group or topic begins [default: oldest]
+    #[arg(long, env = "NEEDLE_KAFKA_START", value_name = "END")]
+    kafka_start: Option<KafkaStart>,
     /// Tenant of the records from Kafka [default: default]
     #[arg(long, env = "NEEDLE_KAFKA_TENANT", value_name = "NAME")]
     kafka_tenant: Option<String>,
@@ -37,15 +44,50 @@ pub(crate) struct KafkaFlags {
     /// Private key of that certificate (PEM)
     #[arg(long, env = "NEEDLE_KAFKA_KEY", value_name = "FILE")]
     kafka_key: Option<PathBuf>,
-    /// SASL mechanism: plain, scram-sha-256 or scram-sha-512
+    /// SASL mechanism: plain, scram-sha-256, scram-sha-512, oauthbearer or aws-msk-iam
     #[arg(long, env = "NEEDLE_KAFKA_SASL", value_name = "MECHANISM")]
     kafka_sasl: Option<String>,
     /// User for SASL
     #[arg(long, env = "NEEDLE_KAFKA_USER", value_name = "NAME")]
     kafka_user: Option<String>,
-    /// File with the password of that user
+    /// File with the password of that user, or with a token
     #[arg(long, env = "NEEDLE_KAFKA_PASSWORD_FILE", value_name = "FILE")]
     kafka_password_file: Option<PathBuf>,
+}
+
+/// Where a partition without an offset begins. The aliases are the words of Kafka's clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum KafkaStart {
+    #[value(alias = "earliest")]
+    #[serde(alias = "earliest")]
+    Oldest,
+    #[value(alias = "latest")]
+    #[serde(alias = "latest")]
+    Newest,
+}
+
+/// Reads a table of properties as texts. TOML makes tables of the dots in a name without quotes.
+pub(super) fn properties<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<String, String>, D::Error> {
+    let mut open = Vec::from_iter(toml::Table::deserialize(deserializer)?);
+    let mut properties = BTreeMap::new();
+    while let Some((name, value)) = open.pop() {
+        match value {
+            toml::Value::Table(inner) => {
+                open.extend(inner.into_iter().map(|(key, it)| (format!("{name}.{key}"), it)));
+            }
+            toml::Value::Array(_) => {
+                return Err(D::Error::custom(format!(
+                    "{name} is a list: write a text with commas"
+                )));
+            }
+            toml::Value::String(text) => _ = properties.insert(name, text),
+            other => _ = properties.insert(name, other.to_string()),
+        }
+    }
+    Ok(properties)
 }
 
 /// The port of a protocol. Its clients show no token.
@@ -84,6 +126,17 @@ impl Settings {
         self.kafka_group = flags.kafka_group.unwrap_or(std::mem::take(&mut self.kafka_group));
         self.kafka_tenant = flags.kafka_tenant.unwrap_or(std::mem::take(&mut self.kafka_tenant));
         self.kafka_tls |= flags.kafka_tls;
+        self.kafka_start = flags.kafka_start.unwrap_or(self.kafka_start);
+    }
+
+    /// Replaces the values of the properties that hold secrets.
+    pub(super) fn hide_secrets_of_kafka(&mut self) {
+        const ENDINGS: [&str; 5] = ["password", "passphrase", "secret", "key.pem", ".config"];
+        for (name, value) in &mut self.kafka_properties {
+            if ENDINGS.iter().any(|ending| name.ends_with(ending)) {
+                *value = HIDDEN.to_owned();
+            }
+        }
     }
 
     /// The ports that are switched on. Remote connections need client certificates, or the phrase.

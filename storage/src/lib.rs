@@ -72,10 +72,11 @@ pub use store::cluster::address_warning::ADDRESS_WARNING_TARGET;
 #[doc(hidden)]
 pub use store::cluster::contract;
 pub use store::cluster::{
-    AccessRecord, ClusterAccess, ClusterReport, ClusterSettings, MemberPlace, Membership,
+    AccessRecord, AwsCredentialProvider, ClusterAccess, ClusterReport, ClusterSettings, Membership,
     NodeReport, NodeRoles, PeerCertificates, PeerPem, PeerSettings, RoleError, SCAN_HEARTBEAT,
-    UnjournalledChange, catalog_without_password, cluster_metadata,
+    UnjournalledChange, aws_credentials, catalog_without_password, cluster_metadata,
 };
+pub use store::dead_letter::UnreadableMessage;
 pub use store::delete::{DeletedRecords, DeletionResult};
 pub use store::maintenance::{ExpiringRecords, RetentionChange};
 pub use store::open::OpenError;

@@ -13,6 +13,7 @@ mod crash;
 mod flood;
 mod grafana;
 mod journeys;
+mod kafka;
 mod lines;
 mod load;
 mod measurements;
@@ -103,6 +104,9 @@ struct Arguments {
     /// Measure only the cost of redaction.
     #[arg(long)]
     redaction: bool,
+    /// Measure only the cost of the partitions of Kafka.
+    #[arg(long)]
+    kafka: bool,
     /// Measure only the queries of LogQL and TraceQL.
     #[arg(long)]
     grafana: bool,
@@ -140,6 +144,7 @@ fn main() -> ExitCode {
     }
     let wrong = match arguments.journey {
         _ if arguments.tails => tails(&arguments, core),
+        _ if arguments.kafka => kafka(&arguments, core),
         _ if arguments.redaction => redaction(&arguments, core),
         _ if arguments.lines => lines(&arguments, core),
         _ if arguments.teams => teams(&arguments, core),
@@ -216,6 +221,12 @@ fn redaction(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     println!(
         "CPU for each of {records} records. The floor is needle without redaction.\n\n{table}"
     );
+    table.wrong().to_vec()
+}
+
+fn kafka(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let table = kafka::measure(arguments.seed, core);
+    println!("CPU for each line in 200 partitions. The floor has 4 partitions.\n\n{table}");
     table.wrong().to_vec()
 }
 

@@ -82,13 +82,12 @@ fn of_one_machine(settings: &str) -> String {
     })
 }
 
-/// The lag has a sample only with a broker, which only `make interop` has.
 fn with_kafka() -> String {
-    const LAG: &str = "# HELP needle_kafka_lag Messages of a partition that are not stored yet.\n\
-        # TYPE needle_kafka_lag gauge\nneedle_kafka_lag{topic=\"a\",partition=\"0\"} 0\n";
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let broker = format!("--kafka={}", silent.local_addr().unwrap());
-    Server::start_with(&[&broker, "--kafka-topics=a"]).get("/metrics", &[]).text() + LAG
+    let kafka = needle_test_support::kafka::Kafka::start(1, 1);
+    let server = Server::start_with(&[&kafka.flag(), "--kafka-topics=logs"]);
+    poll("the lag", || {
+        Some(server.get("/metrics", &[]).text()).filter(|it| it.contains("kafka_lag{"))
+    })
 }
 
 fn with_tls(cert: &str, key: &str) -> String {

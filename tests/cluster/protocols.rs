@@ -1,7 +1,10 @@
 //! The protocols of other programs in a cluster.
 
-use needle_test_support::kafka::{Broker, assert_each_is_stored_once};
+use std::time::Duration;
+
+use needle_test_support::kafka::{Kafka, assert_each_is_stored_once};
 use needle_test_support::protocols::{PORTS, Way, assert_are_recorded, recorded};
+use rdkafka::consumer::Consumer as _;
 
 use crate::harness::poll;
 use crate::nodes::{Cluster, Node};
@@ -32,21 +35,59 @@ fn other_nodes_read_what_an_ingest_node_has_redacted() {
     assert_eq!(other.search("*")[0]["body"], "to [redacted:email]");
 }
 
+/// Starts a node whose session in the consumer group ends after six seconds.
+fn kafka_node(cluster: &Cluster, kafka: &Kafka) -> Node {
+    cluster.configure(
+        "[cluster]\ncommit_interval_ms = 20\n[kafka_properties]\nsession.timeout.ms = 6000",
+    );
+    cluster.node_with("ingest", &[&kafka.flag(), "--kafka-topics=logs"])
+}
+
+fn kafka_partitions(node: &Node) -> usize {
+    node.get("/metrics", &[]).text().matches("kafka_lag{").count()
+}
+
 #[test]
-#[ignore = "needs outside clients"]
 fn each_message_of_kafka_is_stored_once_while_ingest_nodes_come_and_go() {
     let cluster = Cluster::on_files();
-    let (query, _index) = (cluster.node("query"), cluster.node("index"));
-    // An ingest node measures the lease of the others on its own clock.
-    cluster.configure("[cluster]\nlease_ms = 10000\ncommit_interval_ms = 20");
-    let broker = Broker::start(6_000, &[]);
-    let start = || cluster.node_with("ingest", &[&broker.flag(), "--kafka-topics=logs"]);
-    let is_reading = |node: &Node| node.get("/metrics", &[]).text().contains("kafka_lag{");
-    let mut nodes = vec![start()];
-    for _ in 0..2 {
-        nodes.push(start());
-        poll("a share for each node", || nodes.iter().all(is_reading).then_some(()));
-        nodes.remove(0).process.kill();
-    }
-    assert_each_is_stored_once(&query.url(), 6_000);
+    let query = cluster.node("query,index");
+    let kafka = Kafka::start(3, 4);
+    let mut count = 0;
+    let mut produce_until_shared = |nodes: &[&Node]| {
+        poll("an equal share for each node", || {
+            kafka.produce(count..count + 4);
+            count += 4;
+            nodes.iter().all(|node| kafka_partitions(node) == 4 / nodes.len()).then_some(())
+        });
+    };
+    let mut first = kafka_node(&cluster, &kafka);
+    produce_until_shared(&[&first]);
+    let second = kafka_node(&cluster, &kafka);
+    produce_until_shared(&[&first, &second]);
+    first.process.kill();
+    produce_until_shared(&[&second]);
+    kafka.assert_committed(count.into());
+    assert_each_is_stored_once(&query.url(), 0..count);
+    assert!(!second.process.stderr().contains("lost messages"));
+}
+
+#[test]
+fn a_node_reads_the_partitions_of_kafka_that_another_program_gets() {
+    let cluster = Cluster::on_files();
+    let query = cluster.node("query,index");
+    let kafka = Kafka::start(1, 4);
+    let other = kafka.consumer();
+    other.subscribe(&["logs"]).unwrap();
+    let node = kafka_node(&cluster, &kafka);
+    let wait_for_share = |count| {
+        poll("the share of the node", || {
+            other.poll(Duration::from_millis(200));
+            (kafka_partitions(&node) == count).then_some(())
+        });
+    };
+    wait_for_share(2);
+    kafka.produce(0..40);
+    wait_for_share(4);
+    assert_each_is_stored_once(&query.url(), 0..40);
+    node.process.wait_for_text("another program uses the same consumer group");
 }

@@ -8,6 +8,7 @@ import shlex
 import signal
 import socket
 import time
+import urllib.request
 from pathlib import Path
 
 from answers import Answer, masked, parse, reduced, value_at
@@ -135,6 +136,22 @@ class Driver:
             link.sendall(body)
             return {"body": link.recv(1024).hex()} if target == "forward" else {}
 
+    def has_no_lag(self) -> bool:
+        """Waits until the server has stored all that it has fetched from Kafka."""
+        token = self.variables.get("admin")
+        request = urllib.request.Request(
+            f"http://{self.program.addresses['http']}/metrics",
+            headers={"authorization": f"Bearer {token}"} if token else {},
+        )
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        deadline = time.monotonic() + DEADLINE_SECONDS
+        while time.monotonic() < deadline:
+            with opener.open(request, timeout=DEADLINE_SECONDS) as page:
+                if re.search(rb"(?m)^needle_kafka_lag\{.*\} 0$", page.read()):
+                    return True
+            time.sleep(POLL_SECONDS)
+        return False
+
     def control(self, verb: str, rest: str, body: bytes) -> Answer:
         """Runs a case that is neither a request nor a command."""
         if verb == "serve":
@@ -146,7 +163,7 @@ class Driver:
         if verb == "columns":
             return {"body": self.columns(rest)}
         if verb == "consumed":
-            return {"body": self.topic.is_read(DEADLINE_SECONDS)}
+            return {"body": self.topic.is_read(DEADLINE_SECONDS) and self.has_no_lag()}
         if verb == "topic":
             self.topic.offer(body.splitlines())
         elif verb == "write":

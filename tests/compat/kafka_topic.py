@@ -1,4 +1,7 @@
-"""Serves one partition of the topic `logs`, with the four Kafka requests that a reader needs."""
+"""Serves one partition of the topic `logs`, with the Kafka requests that a reader needs.
+
+It denies the consumer group, because the user of a released version needs no right to one.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,17 @@ import threading
 from inputs import START_NS
 from wire import varint
 
+PRODUCE = 0
 FETCH = 1
 LIST_OFFSETS = 2
 METADATA = 3
+FIND_COORDINATOR = 10
 API_VERSIONS = 18
-VERSIONS = {FETCH: 4, LIST_OFFSETS: 2, METADATA: 4, API_VERSIONS: 0}
+# librdkafka concludes the format of messages from the version of Produce (rdkafka_feature.c).
+VERSIONS = {PRODUCE: 3, FETCH: 4, LIST_OFFSETS: 2, METADATA: 4, FIND_COORDINATOR: 0, API_VERSIONS: 0}
+GROUP_AUTHORIZATION_FAILED = 30
 UNSUPPORTED_VERSION = 35
+FETCH_WAIT_SECONDS = 0.1
 EARLIEST = -2
 # One topic with the one partition 0, which has no error.
 PARTITION = struct.pack(">ih4siih", 1, 4, b"logs", 1, 0, 0)
@@ -45,7 +53,9 @@ class Topic(socketserver.ThreadingTCPServer):
         end = len(self.messages)
         if key == API_VERSIONS:
             head = struct.pack(">hi", UNSUPPORTED_VERSION if version else 0, len(VERSIONS))
-            return head + b"".join(struct.pack(">hhh", k, v, v) for k, v in VERSIONS.items())
+            return head + b"".join(struct.pack(">hhh", k, 0, v) for k, v in VERSIONS.items())
+        if key == FIND_COORDINATOR:
+            return struct.pack(">hihi", GROUP_AUTHORIZATION_FAILED, -1, 0, -1)
         if key == METADATA:
             broker = struct.pack(">iih9sih", 1, 0, 9, b"127.0.0.1", self.server_address[1], -1)
             topic = struct.pack(">ihh4s?ihiiii", 1, 0, 4, b"logs", False, 1, 0, 0, 0, 0, 0)
@@ -57,6 +67,8 @@ class Topic(socketserver.ThreadingTCPServer):
         with self.changed:
             self.fetched = offset
             self.changed.notify_all()
+            if offset == end:
+                self.changed.wait(FETCH_WAIT_SECONDS)
         batches = b"".join(batch(at, self.messages[at]) for at in range(offset, end))
         return bytes(4) + PARTITION + struct.pack(">qqii", end, end, 0, len(batches)) + batches
 

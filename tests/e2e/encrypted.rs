@@ -27,6 +27,8 @@ impl Authority {
     pub(crate) fn new() -> Authority {
         let mut parameters = CertificateParams::new(Vec::new()).unwrap();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        // OpenSSL takes a certificate with the name of its issuer for a self-signed one.
+        parameters.distinguished_name.push(rcgen::DnType::CommonName, "authority");
         let issuer =
             CertifiedIssuer::self_signed(parameters, KeyPair::generate().unwrap()).unwrap();
         let authority = Authority { folder: tempfile::tempdir().unwrap(), issuer };

@@ -244,6 +244,11 @@ impl Process {
         Process { child, stderr, stdout }
     }
 
+    /// Waits for this part of a line on stderr.
+    pub fn wait_for_text(&self, text: &str) {
+        poll(text, || self.stderr().contains(text).then_some(()));
+    }
+
     /// Waits for this line on stderr.
     pub fn wait_for(&self, line: &str) {
         poll(&format!("`{line}` on stderr"), || {

@@ -1,41 +1,127 @@
-//! Runs the mock cluster of librdkafka, with a producer (`tests/sdk/python/kafka_broker.py`).
+//! Runs the mock cluster of librdkafka, with a producer.
 
-use std::collections::BTreeSet;
-use std::process::Command;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::ops::Range;
+use std::time::Duration;
 
-use crate::harness::{Process, poll, repository, search_at, try_get};
-use crate::tools;
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use rdkafka::mocking::MockCluster;
+use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
+use rdkafka::{ClientConfig, TopicPartitionList};
 
-/// A broker with the topic `logs` of four partitions.
-pub struct Broker(Process);
+use crate::harness::{poll, search_at, try_get};
 
-impl Broker {
-    /// Produces so many numbered lines in about ten seconds, behind a request of OTLP and a message
-    /// that cannot be read. With a certificate and its key, it needs TLS and SASL.
-    pub fn start(lines: usize, tls: &[&str]) -> Broker {
-        let mut script = Command::new(tools::python());
-        script.arg(repository().join("tests/sdk/python/kafka_broker.py"));
-        let process = Process::spawn(script.arg(lines.to_string()).args(tls));
-        process.wait_for("ready");
-        Broker(process)
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The time of all numbered lines, so that two clusters can have equal messages.
+const TIME_MS: i64 = 1_772_366_400_000;
+
+/// Brokers with the topic `logs`. They keep the newest 5 MiB of a partition (`rdkafka_mock.c`).
+pub struct Kafka {
+    producer: ThreadedProducer<DefaultProducerContext>,
+    pub mock: MockCluster<'static, DefaultProducerContext>,
+    partitions: i32,
+}
+
+impl Kafka {
+    pub fn start(brokers: i32, partitions: i32) -> Kafka {
+        let mock = MockCluster::new(brokers).unwrap();
+        mock.create_topic("logs", partitions, 1).unwrap();
+        Kafka { producer: producer(&mock.bootstrap_servers(), "none"), mock, partitions }
+    }
+
+    /// Compresses the following messages.
+    pub fn set_codec(&mut self, codec: &str) {
+        self.producer = producer(&self.mock.bootstrap_servers(), codec);
     }
 
     pub fn flag(&self) -> String {
-        format!("--kafka={}", self.0.address("kafka"))
+        format!("--kafka={}", self.mock.bootstrap_servers())
     }
 
-    pub fn has_produced_all(&self) -> bool {
-        self.0.stderr().contains("produced all")
+    /// Produces the lines `order N`, each into the partition that its number gives.
+    pub fn produce(&self, numbers: impl IntoIterator<Item = i32>) {
+        for number in numbers {
+            let line = format!("order {number}");
+            let record = BaseRecord::to("logs").partition(number % self.partitions);
+            self.queue(record.timestamp(TIME_MS).payload(line.as_bytes()));
+        }
+        self.flush();
+    }
+
+    /// Produces one message into the first partition of a topic.
+    pub fn send(&self, topic: &str, value: impl AsRef<[u8]>) {
+        self.queue(BaseRecord::to(topic).partition(0).payload(value.as_ref()));
+        self.flush();
+    }
+
+    pub fn queue(&self, record: BaseRecord<'_, [u8], [u8]>) {
+        self.producer.send(record).map_err(|(error, _)| error).unwrap();
+    }
+
+    pub fn flush(&self) {
+        poll("the delivery", || (self.producer.in_flight_count() == 0).then_some(()));
+    }
+
+    /// Appends a record batch with the checksum 0 to the first partition of a single broker (Kafka
+    /// protocol guide, `Produce` in version 3).
+    pub fn send_batch(&self, codec: u8, count: u8, records: &[u8]) {
+        let sized = |bytes: &[u8]| [&(bytes.len() as u32).to_be_bytes(), bytes].concat();
+        let head = [0, 0, 0, 0, 2, 0, 0, 0, 0, 0, codec, 0, 0, 0, count - 1];
+        // It has no times and no producer.
+        let batch = [&head[..], &[0xff; 30], &[0, 0, 0, count], records].concat();
+        let request = [
+            &b"\0\0\0\x03\0\0\0\0\0\0\xff\xff\0\x01\0\0\xff\xff"[..],
+            b"\0\0\0\x01\0\x04logs\0\0\0\x01\0\0\0\0",
+            &sized(&[&[0; 8][..], &sized(&batch)].concat()),
+        ];
+        let mut broker = TcpStream::connect(self.mock.bootstrap_servers()).unwrap();
+        broker.write_all(&sized(&request.concat())).unwrap();
+        broker.read_exact(&mut [0; 8]).unwrap();
+    }
+
+    /// Returns a client of the group `needle`, which has not joined it.
+    pub fn consumer(&self) -> BaseConsumer {
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", self.mock.bootstrap_servers()).set("group.id", "needle");
+        config.set("partition.assignment.strategy", "roundrobin");
+        config.set("session.timeout.ms", "6000").set("heartbeat.interval.ms", "1000");
+        config.create().unwrap()
+    }
+
+    /// Waits until a lag monitor sees that the group has read so many messages.
+    pub fn assert_committed(&self, count: i64) {
+        let monitor = self.consumer();
+        let mut partitions = TopicPartitionList::new();
+        partitions.add_partition_range("logs", 0, self.partitions - 1);
+        poll("the commit", || {
+            let found = monitor.committed_offsets(partitions.clone(), TIMEOUT).ok()?;
+            let sum: i64 = found.elements().iter().filter_map(|it| it.offset().to_raw()).sum();
+            (sum == count).then_some(())
+        });
     }
 }
 
-/// Waits until a server has all lines of a broker.
+fn producer(brokers: &str, codec: &str) -> ThreadedProducer<DefaultProducerContext> {
+    let mut config = ClientConfig::new();
+    config.set("bootstrap.servers", brokers).set("compression.type", codec).create().unwrap()
+}
+
+/// Waits until a server has at least `count` numbered lines, and returns their numbers in order.
 #[track_caller]
-pub fn assert_each_is_stored_once(url: &str, lines: usize) {
+pub fn stored_numbers(url: &str, count: usize) -> Vec<i32> {
     let records = poll("all messages", || {
-        let count = try_get(&format!("{url}/api/v1/count"), &[("q", "order")]).ok()?.json();
-        (count["count"].as_u64()? >= lines as u64).then(|| search_at(url, &[("q", "order")]))
+        let found = try_get(&format!("{url}/api/v1/count"), &[("q", "order")]).ok()?.json();
+        (found["count"].as_u64()? >= count as u64).then(|| search_at(url, &[("q", "order")]))
     });
-    let texts = BTreeSet::from_iter(records.iter().map(|record| record["body"].as_str()));
-    assert_eq!((records.len(), texts.len()), (lines, lines));
+    let texts = records.iter().map(|record| record["body"].as_str().unwrap());
+    let mut numbers: Vec<i32> = texts.map(|it| it["order ".len()..].parse().unwrap()).collect();
+    numbers.sort_unstable();
+    numbers
+}
+
+/// Waits until a server has exactly these numbered lines.
+#[track_caller]
+pub fn assert_each_is_stored_once(url: &str, numbers: Range<i32>) {
+    assert_eq!(stored_numbers(url, numbers.len()), Vec::from_iter(numbers));
 }

@@ -137,7 +137,7 @@ impl Sources {
         if !has_work {
             self.release();
         } else if let Some(membership) = self.membership.as_mut().filter(|_| is_due) {
-            let claim = membership.renew().map(|place| self.is_first = place.index == 0);
+            let claim = membership.renew().map(|place| self.is_first = place == 0);
             // A claim that has failed may have taken longer than a lease.
             self.claimed = Some(if claim.is_ok() { now } else { Instant::now() });
             if let Err(error) = claim {

@@ -1,103 +1,69 @@
-//! Notices that a partition no longer has the messages that were read: its topic was made again, or
-//! a new leader lacks the newest ones.
-//!
-//! A reader keeps a hash of some stored messages: of each of the newest, and of ever fewer of the
-//! older ones. It reads on behind the newest of them that the broker still has.
+//! Remembers some stored messages of a partition, so that a reader notices when the partition has
+//! other messages at their offsets. librdkafka notices that only while it runs: `rdkafka` cannot
+//! give it the leader epoch of a stored offset.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use needle_ingest::KafkaMessage;
-use serde::{Deserialize, Serialize};
 
-/// So many of the newest messages each have a hash.
-const DENSE_MESSAGES: i64 = 16;
+/// A mark is at most so many times as far from the end as the next newer one.
+const SPACING: i64 = 4;
 
-/// Offsets and hashes, the oldest first.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct History(Vec<(i64, u32)>);
-
-fn hash(message: &KafkaMessage) -> u32 {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&message.time_ms.to_le_bytes()).update(&message.key).update(&message.value);
-    u32::from_le_bytes(*hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 bytes"))
+/// The offset and the hash of a stored message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+pub(super) struct Mark {
+    pub(super) offset: i64,
+    hash: u32,
 }
 
-impl History {
-    /// Adds the messages before the offset `next`.
-    pub(super) fn add(&mut self, messages: &[KafkaMessage], next: i64) {
-        // Distances with the same number of bits are a class, which keeps its first and its last.
-        let class = |offset: i64| match next.saturating_sub(offset).max(1) {
-            near @ ..=DENSE_MESSAGES => -near,
-            far => far.ilog2().into(),
-        };
-        let ends = |all: &[i64]| -> Vec<i64> {
-            let classes = all.chunk_by(|one, other| class(*one) == class(*other));
-            classes.flat_map(|same| [same[0], same[same.len() - 1]]).collect()
-        };
-        let readable = || messages.iter().filter(|message| message.unreadable.is_none());
-        let known = self.0.iter().map(|(offset, _)| *offset);
-        let kept = ends(&Vec::from_iter(known.chain(readable().map(|it| it.offset))));
-        let is_kept = |offset: &i64| kept.binary_search(offset).is_ok();
-        self.0.retain(|(offset, _)| is_kept(offset));
-        self.0.extend(readable().filter(|it| is_kept(&it.offset)).map(|it| (it.offset, hash(it))));
-    }
-
-    /// Forgets the messages that the partition no longer has, and returns whether there were some.
-    /// It has none from `end` on. `message_at` returns the first from an offset on, if it can.
-    pub(super) async fn forget_lost<F: Future<Output = Result<Option<KafkaMessage>, String>>>(
-        &mut self,
-        end: i64,
-        message_at: impl Fn(i64) -> F,
-    ) -> Result<bool, String> {
-        let count = self.0.len();
-        let (mut same, mut lost) = (0, self.0.partition_point(|(offset, _)| *offset < end));
-        // The newest is tried first, because nearly always it is there.
-        let mut tried = lost.saturating_sub(1);
-        while same < lost {
-            let (offset, known) = self.0[tried];
-            // One that has expired or was compacted says nothing.
-            match message_at(offset).await?.filter(|message| message.offset == offset) {
-                Some(message) if hash(&message) != known => lost = tried,
-                _ => same = tried + 1,
-            }
-            tried = usize::midpoint(same, lost);
-        }
-        self.0.truncate(lost);
-        Ok(lost < count)
-    }
-
-    /// The offset behind the newest message that it knows.
-    pub(super) fn next(&self) -> Option<i64> {
-        self.0.last().map(|(offset, _)| offset + 1)
+impl Mark {
+    pub(super) fn of(message: &KafkaMessage) -> Mark {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&message.time_ms.to_le_bytes()).update(&message.key).update(&message.value);
+        let hash = *hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 bytes");
+        Mark { offset: message.offset, hash: u32::from_le_bytes(hash) }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn message(offset: i64, value: &str) -> KafkaMessage {
-        KafkaMessage { offset, value: value.into(), ..KafkaMessage::default() }
+/// Adds messages to a history, whose oldest mark comes first. It keeps the newest message, and ever
+/// fewer of the older ones.
+pub(super) fn add(history: &mut Vec<Mark>, messages: &[KafkaMessage]) {
+    let Some(newest) = messages.last() else { return };
+    let known = history.iter().map(|mark| mark.offset);
+    let offsets = Vec::from_iter(known.chain(messages.iter().map(|message| message.offset)));
+    let distance = |offset: i64| newest.offset - offset + 1;
+    let mark = |at: usize| match at.checked_sub(history.len()) {
+        Some(at) => Mark::of(&messages[at]),
+        None => history[at],
+    };
+    let mut at = offsets.len() - 1;
+    let mut kept = vec![mark(at)];
+    while at > 0 {
+        let reach = distance(offsets[at]).saturating_mul(SPACING);
+        at = offsets.partition_point(|offset| distance(*offset) > reach).min(at - 1);
+        kept.push(mark(at));
     }
+    kept.reverse();
+    *history = kept;
+}
 
-    #[tokio::test]
-    async fn a_reader_goes_on_shortly_before_the_first_message_that_has_changed() {
-        let mut read = History::default();
-        for first in (0..100_000).step_by(50) {
-            read.add(&Vec::from_iter((first..first + 50).map(|it| message(it, "old"))), first + 50);
-        }
-        assert!(read.0.len() < 50, "{read:?}");
-        for (changed, end) in
-            [(100_000, 100_000), (99_998, 99_998), (99_990, 200_000), (99_000, 99_500), (0, 5)]
-        {
-            let mut history = read.clone();
-            let at = async |offset| {
-                Ok(Some(message(offset, if offset < changed { "old" } else { "new" })))
-            };
-            assert_eq!(history.forget_lost(end, at).await, Ok(changed < 100_000));
-            let (again, lost) = (changed - history.next().unwrap_or(0), 100_000 - changed);
-            assert!(
-                (0..=if lost < DENSE_MESSAGES { 0 } else { 3 * lost }).contains(&again),
-                "{changed}: {again}"
-            );
-        }
-    }
+/// Returns a history as a short text: the steps between its offsets, and its hashes.
+pub(super) fn encode(history: &[Mark]) -> String {
+    let mut previous = 0;
+    let steps = Vec::from_iter(history.iter().map(|mark| {
+        (mark.offset - std::mem::replace(&mut previous, mark.offset), mark.hash.to_le_bytes())
+    }));
+    STANDARD_NO_PAD.encode(postcard::to_allocvec(&steps).expect("a list has a length"))
+}
+
+/// Reads the text of a history. None if it is empty or damaged.
+pub(super) fn decode(text: &str) -> Option<Vec<Mark>> {
+    let bytes = STANDARD_NO_PAD.decode(text).ok()?;
+    let steps: Vec<(i64, [u8; 4])> = postcard::from_bytes(&bytes).ok()?;
+    let mut offset: i64 = 0;
+    let marks = steps.into_iter().map(|(step, hash)| {
+        offset = offset.checked_add(step).filter(|_| step >= 0)?;
+        Some(Mark { offset, hash: u32::from_le_bytes(hash) })
+    });
+    marks.collect()
 }

@@ -56,12 +56,18 @@ impl Check<'_> {
     /// Reports a quarantined file.
     fn quarantined(&mut self, path: &str) {
         let is_in = |folder: &str| path.starts_with(&format!("{SYSTEM_DIR}/{folder}/"));
-        let of_damage = ["undecodable", DAMAGED_FOLDER, DEAD_LETTER_FOLDER];
+        let of_damage = ["undecodable", DAMAGED_FOLDER];
         if is_in(COPIES_FOLDER) {
             self.report.note(
                 path,
                 "was quarantined as a copy of other shards",
                 "remove this file if no records are missing: deletions do not reach it",
+            );
+        } else if is_in(DEAD_LETTER_FOLDER) {
+            self.report.note(
+                path,
+                "was quarantined because needle cannot read this input",
+                "remove this file when you no longer need it",
             );
         } else if path.ends_with(".damaged") || of_damage.into_iter().any(is_in) {
             self.report.note(

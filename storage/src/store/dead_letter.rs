@@ -1,22 +1,27 @@
-//! Stores requests that made the decoder panic, unchanged, so that the bug can be reproduced. Only
-//! the first few are kept, so that a client that repeats such a request does not fill the disk.
-//! They lie beside the shards, where every node of a cluster can delete them.
+//! Stores input that cannot be read, unchanged: requests that made the decoder panic, and messages
+//! of Kafka. Only the first of each kind are kept, so that a sender cannot fill the disk. They lie
+//! beside the shards, where every node of a cluster can delete them.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::TryStreamExt as _;
 use futures::executor::block_on;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
 use crate::layout::SYSTEM_DIR;
+use crate::model::UnixNanos;
 use crate::wal::RawRequest;
 
 /// The name of the folder, below the system folder.
 pub(crate) const DEAD_LETTER_FOLDER: &str = "dead-letter";
-/// The maximum number of requests,
+/// The maximum number of requests.
 const LETTERS_MAX: usize = 16;
-/// and of their bytes.
+/// The maximum number of messages.
+const MESSAGES_MAX: usize = 1_000;
+const MESSAGE_EXTENSION: &str = "kafka";
+/// The maximum bytes of the requests, and again of the messages.
 const LETTER_BYTES_MAX: u64 = 256 << 20;
 /// The digits of the time at the start of a name.
 const TIME_DIGITS: usize = 20;
@@ -26,7 +31,8 @@ pub(crate) fn keep(
     objects: &Arc<dyn ObjectStore>,
     request: &RawRequest,
 ) -> object_store::Result<Option<Path>> {
-    let letters = list(objects)?;
+    let mut letters = list(objects)?;
+    letters.retain(|letter| !is_message(letter));
     let bytes: u64 = letters.iter().map(|letter| letter.size).sum();
     if letters.len() >= LETTERS_MAX || bytes + request.body.len() as u64 > LETTER_BYTES_MAX {
         return Ok(None);
@@ -37,6 +43,45 @@ pub(crate) fn keep(
     let path = folder().join(name);
     block_on(objects.put(&path, request.body.clone().into()))?;
     Ok(Some(path))
+}
+
+/// A message of Kafka that cannot be stored as records.
+#[derive(Clone, Debug)]
+pub struct UnreadableMessage {
+    /// The time of the message.
+    pub time: UnixNanos,
+    /// Its topic, partition and offset.
+    pub name: String,
+    /// Its value.
+    pub value: Bytes,
+}
+
+/// Stores messages up to the limits, and returns the number of new files.
+pub(crate) fn keep_messages(
+    objects: &Arc<dyn ObjectStore>,
+    messages: Vec<UnreadableMessage>,
+) -> object_store::Result<usize> {
+    let mut letters = list(objects)?;
+    letters.retain(is_message);
+    let mut bytes: u64 = letters.iter().map(|letter| letter.size).sum();
+    let mut kept = 0;
+    for UnreadableMessage { time, name, value } in messages {
+        if letters.len() + kept >= MESSAGES_MAX {
+            break;
+        }
+        let path = folder().join(format!("{:0TIME_DIGITS$}-{name}.{MESSAGE_EXTENSION}", time.0));
+        let size = value.len() as u64;
+        if bytes + size <= LETTER_BYTES_MAX && letters.iter().all(|it| it.location != path) {
+            block_on(objects.put(&path, value.into()))?;
+            bytes += size;
+            kept += 1;
+        }
+    }
+    Ok(kept)
+}
+
+fn is_message(letter: &ObjectMeta) -> bool {
+    letter.location.extension() == Some(MESSAGE_EXTENSION)
 }
 
 /// Deletes all letters. They cannot be decoded, so any of them may have deleted text.
@@ -81,5 +126,22 @@ mod tests {
         assert_eq!(first, "1 id body 0");
         delete_all(&objects).unwrap();
         assert!(letter(20).is_some());
+    }
+
+    #[test]
+    fn messages_are_kept_once_and_leave_room_for_requests() {
+        let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
+        let message = |offset| UnreadableMessage {
+            time: UnixNanos(7),
+            name: format!("logs-0-{offset}"),
+            value: "avro".into(),
+        };
+        let kept = |count: usize| keep_messages(&objects, (0..count).map(message).collect());
+        assert_eq!(kept(3).unwrap(), 3);
+        assert_eq!(kept(4).unwrap(), 1);
+        assert_eq!(kept(2 * MESSAGES_MAX).unwrap(), MESSAGES_MAX - 4);
+        assert!(keep(&objects, &incoming("1 id body").request).unwrap().is_some());
+        delete_all(&objects).unwrap();
+        assert_eq!(kept(1).unwrap(), 1);
     }
 }

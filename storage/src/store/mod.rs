@@ -379,6 +379,15 @@ impl Store {
         kept.map(|path| path.map(String::from)).map_err(|error| error.to_string())
     }
 
+    /// Stores messages as dead letters up to a limit, and returns the number of new letters.
+    pub fn keep_messages(
+        &self,
+        messages: Vec<dead_letter::UnreadableMessage>,
+    ) -> Result<usize, String> {
+        let kept = dead_letter::keep_messages(&self.shared.shard_writer.objects, messages);
+        kept.map_err(|error| error.to_string())
+    }
+
     /// Makes [`Store::not_ready`] report the coming shutdown. Requests are accepted until
     /// [`Store::shutdown`].
     pub fn announce_shutdown(&self) {

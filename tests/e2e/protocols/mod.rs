@@ -3,6 +3,7 @@
 
 mod clients;
 mod kafka;
+mod kafka_access;
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};

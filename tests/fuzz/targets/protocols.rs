@@ -1,7 +1,7 @@
 //! Cuts and decodes the protocols of other programs. The messages of a stream must not depend on
 //! the pieces in which it arrives.
 
-use needle_ingest::fuzzing::{batch, cut, joined, kafka_batch, kafka_bodies, kafka_messages};
+use needle_ingest::fuzzing::{batch, cut, joined, kafka_bodies};
 use needle_ingest::{IngestSettings, KafkaMessage, Source};
 use needle_storage::BodyFormat;
 use needle_storage::model::RecordsView;
@@ -107,10 +107,7 @@ pub(super) const KAFKA: Target = Target {
     read: kafka,
     seeds: || {
         let otlp = [Signal::Logs, Signal::Spans].map(|signal| workload(signal).swap_remove(0));
-        // A batch behind its checksum, with one record.
-        let record = [20, 0, 0, 2, 1, 2, b'a', 2, 2, b'h', 1];
-        let batch = [&[0, 0, 0, 0, 0, 1][..], &[0; 33], &[1], &record].concat();
-        [seeds("datadog"), seeds("syslog"), otlp.into(), vec![batch]].concat()
+        [seeds("datadog"), seeds("syslog"), otlp.into()].concat()
     },
     ..LOKI
 };
@@ -167,7 +164,6 @@ fn kafka(input: &[u8]) {
         value: value.into(),
         ..KafkaMessage::default()
     };
-    let mut messages = kafka_messages([&kafka_batch(0, input), input].concat(), 64 << 10);
-    messages.extend(input.split(|it| *it == NEXT).map(message));
+    let messages = input.split(|it| *it == NEXT).map(message).collect();
     kafka_bodies(messages).into_iter().for_each(|(format, bytes)| body(format, &bytes));
 }

@@ -37,6 +37,8 @@ pub(crate) const SENDER: u8 = b'S';
 pub(crate) const TIME: u8 = b'T';
 /// A field of the next message: its name, NUL, and its value.
 pub(crate) const FIELD: u8 = b'F';
+/// The origin of the following messages of Kafka: the topic, NUL, and the partition as text.
+pub(crate) const ORIGIN: u8 = b'O';
 
 /// A body while it is gathered.
 #[derive(Debug, Default)]

@@ -1,5 +1,5 @@
 //! Lists the nodes that offer to run a job. Each has a claim, which it renews. The first member
-//! runs a job that only one may run, and all members share one that has parts.
+//! runs the job: by rank, and then by the time since it has joined.
 
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
@@ -20,15 +20,6 @@ pub struct Membership {
     claim: Option<Arc<HeldClaim>>,
 }
 
-/// Where a node stands among the members: by rank, and then by the time since it has joined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberPlace {
-    /// The number of members before it.
-    pub index: usize,
-    /// The number of all members.
-    pub count: usize,
-}
-
 impl fmt::Debug for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Membership").field("job", &self.job).finish_non_exhaustive()
@@ -45,14 +36,14 @@ impl Membership {
         Membership { catalog, job: job.to_owned(), rank, lease, claim: None }
     }
 
-    /// Joins, or stays a member for another lease.
-    pub fn renew(&mut self) -> Result<MemberPlace, String> {
+    /// Joins, or stays a member for another lease. Returns the number of members before this one.
+    pub fn renew(&mut self) -> Result<usize, String> {
         self.join().map_err(|error| error.to_string())?.ok_or_else(|| {
             "the membership has ended before it was read: set a longer lease".to_owned()
         })
     }
 
-    /// Lets the others take this node's part at once.
+    /// Lets another node take the job at once.
     pub fn leave(&mut self) -> Result<(), String> {
         match self.claim.take().map(drop) {
             Some(()) => self.catalog.end_claims().map_err(|error| error.to_string()),
@@ -60,7 +51,7 @@ impl Membership {
         }
     }
 
-    fn join(&mut self) -> Result<Option<MemberPlace>, CatalogError> {
+    fn join(&mut self) -> Result<Option<usize>, CatalogError> {
         if let Some(place) = self.place()? {
             return Ok(Some(place));
         }
@@ -74,7 +65,7 @@ impl Membership {
     }
 
     /// Renews the claim, and ends the expired ones. None if this node is no member.
-    fn place(&self) -> Result<Option<MemberPlace>, CatalogError> {
+    fn place(&self) -> Result<Option<usize>, CatalogError> {
         let Some(claim) = &self.claim else { return Ok(None) };
         let prefix = format!("job {} ", self.job);
         let ending = "delete from claims where claim = any(array(
@@ -91,8 +82,7 @@ impl Membership {
             claim.renew_in(connection).await?;
             connection.query(ending, &[&prefix]).await?;
             let rows = connection.query(members, &[&prefix, &self.job]).await?;
-            let index = rows.iter().position(|row| row.get::<_, i64>(0) == claim.number);
-            Ok(index.map(|index| MemberPlace { index, count: rows.len() }))
+            Ok(rows.iter().position(|row| row.get::<_, i64>(0) == claim.number))
         })
     }
 }

@@ -10,6 +10,7 @@ mod variables;
 
 use std::sync::Arc;
 
+pub use object_store::aws::AwsCredentialProvider;
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
@@ -29,6 +30,14 @@ pub(crate) fn client(address: &str) -> Result<Arc<dyn ObjectStore>, String> {
     let address = StoreAddress::parse(address)?;
     address.warnings.iter().cloned().for_each(warn_once);
     address.client(&Variables::of_process())
+}
+
+/// Returns the source of the keys for another service of AWS. It finds them as for a bucket.
+pub fn aws_credentials(region: &str) -> Result<AwsCredentialProvider, String> {
+    let given = aws::Given { region: Some(region), ..aws::Given::default() };
+    let builder = aws::builder(&Variables::of_process(), &given)?;
+    let client = builder.with_bucket_name("unused").build().map_err(|error| error.to_string())?;
+    Ok(client.credentials().clone())
 }
 
 #[derive(Debug)]

@@ -1,27 +1,25 @@
-"""Runs the mock cluster of librdkafka, and produces numbered lines.
+"""Adds TLS with client certificates, and SASL, to one broker of librdkafka's mock cluster.
 
-    kafka_broker.py LINES [CERTIFICATE KEY]
+    kafka_proxy.py BROKER FOLDER
 
-The mock has neither TLS nor SASL. With a certificate, a proxy before it adds both.
+The folder has `ca.pem`, `server.pem` and `server.key`. The script also serves a token endpoint.
 """
 
 import base64
 import hashlib
 import hmac
-import json
 import socket
 import ssl
 import struct
 import sys
 import threading
-import time
 from collections.abc import Generator
-
-from confluent_kafka import Producer
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 HOST, USER, PASSWORD = "127.0.0.1", b"needle", b"secret"
 # The keys of requests (Kafka protocol guide).
-METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 3, 17, 18, 36
+SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 17, 18, 36
+UNSUPPORTED_VERSION = 35
 SASL_AUTHENTICATION_FAILED = 58
 
 # Gets the messages of a client, and yields each answer with whether the client is signed in.
@@ -30,6 +28,12 @@ Exchange = Generator[tuple[bytes, bool], bytes, None]
 
 def plain() -> Exchange:
     if (yield b"", False).split(b"\0")[1:] == [USER, PASSWORD]:
+        yield b"", True
+
+
+def bearer() -> Exchange:
+    """The server of RFC 7628."""
+    if b"\1auth=Bearer token\1" in (yield b"", False):
         yield b"", True
 
 
@@ -68,7 +72,7 @@ def with_sasl(versions: bytes) -> bytes:
     count = int.from_bytes(versions[6:10], "big")
     apis = [versions[10 + 6 * at : 16 + 6 * at] for at in range(count)]
     apis = [api for api in apis if api[1] not in (SASL_HANDSHAKE, SASL_AUTHENTICATE)]
-    apis += [struct.pack(">hhh", SASL_HANDSHAKE, 1, 1), struct.pack(">hhh", SASL_AUTHENTICATE, 0, 0)]
+    apis += [struct.pack(">hhh", SASL_HANDSHAKE, 0, 1), struct.pack(">hhh", SASL_AUTHENTICATE, 0, 0)]
     return versions[:6] + struct.pack(">i", len(apis)) + b"".join(apis) + versions[10 + 6 * count :]
 
 
@@ -81,7 +85,8 @@ def relay(client: socket.socket, ports: tuple[int, int]) -> None:
         key, version, _, name_length = struct.unpack_from(">hhih", request)
         body, answer = request[10 + name_length :], request[4:8]
         if key == SASL_HANDSHAKE:
-            exchange = plain() if body[2:] == b"PLAIN" else scram("sha" + body[-3:].decode())
+            simple = {b"PLAIN": plain(), b"OAUTHBEARER": bearer()}
+            exchange = simple.get(body[2:]) or scram("sha" + body[-3:].decode())
             next(exchange)
             answer += struct.pack(">hi", 0, 1) + body
         elif key == SASL_AUTHENTICATE:
@@ -89,22 +94,23 @@ def relay(client: socket.socket, ports: tuple[int, int]) -> None:
                 reply, is_signed_in = exchange.send(body[4:])
                 answer += struct.pack(">hh", 0, -1) + sized(reply)
             except StopIteration:
-                answer += struct.pack(">hhi", SASL_AUTHENTICATION_FAILED, -1, 0)
+                answer += struct.pack(">hh5si", SASL_AUTHENTICATION_FAILED, 5, b"wrong", 0)
+        elif key == API_VERSIONS and version > 2:
+            answer += struct.pack(">hi", UNSUPPORTED_VERSION, 0)
         elif key == API_VERSIONS or is_signed_in:
             broker.sendall(sized(request))
             answer = receive(broker)
-            if key == API_VERSIONS and version <= 2:
-                answer = with_sasl(answer)
-            elif key == METADATA:
-                answer = answer.replace(mock, own)
+            answer = with_sasl(answer) if key == API_VERSIONS else answer.replace(mock, own)
         else:
             return
         client.sendall(sized(answer))
 
 
-def start_proxy(port: int, certificate: str, key: str) -> int:
+def start_proxy(port: int, folder: str) -> int:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(certificate, key)
+    tls.load_cert_chain(f"{folder}/server.pem", f"{folder}/server.key")
+    tls.load_verify_locations(f"{folder}/ca.pem")
+    tls.verify_mode = ssl.CERT_REQUIRED
     listener = socket.create_server((HOST, 0))
     own: int = listener.getsockname()[1]
 
@@ -122,25 +128,25 @@ def start_proxy(port: int, certificate: str, key: str) -> int:
     return own
 
 
+class TokenEndpoint(BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        form = self.rfile.read(int(self.headers["content-length"]))
+        client = base64.b64decode(self.headers["authorization"].removeprefix("Basic "))
+        if form != b"grant_type=client_credentials" or client.split(b":") != [USER, PASSWORD]:
+            self.send_error(401)
+            return
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b'{"access_token": "token", "expires_in": 3600}')
+
+
 def main() -> None:
-    lines, tls = int(sys.argv[1]), sys.argv[2:]
-    producer = Producer({"test.mock.num.brokers": 1 if tls else 3, "compression.type": "lz4"})
-    resource = {"attributes": [{"key": "service.name", "value": {"stringValue": "otlp"}}]}
-    logs = [{"logRecords": [{"body": {"stringValue": "paid"}}]}]
-    producer.produce("logs", json.dumps({"resourceLogs": [{"resource": resource, "scopeLogs": logs}]}))
-    producer.produce("logs", b"\x00\x00\x00\x00\x07avro")
-    producer.flush()
-    port = next(iter(producer.list_topics().brokers.values())).port
-    print(f"listening on kafka {HOST}:{start_proxy(port, *tls) if tls else port}", file=sys.stderr)
+    port = start_proxy(int(sys.argv[1].split(":")[1]), sys.argv[2])
+    provider = HTTPServer((HOST, 0), TokenEndpoint)
+    print(f"listening on kafka {HOST}:{port}", file=sys.stderr)
+    print(f"listening on oidc {HOST}:{provider.server_port}", file=sys.stderr)
     print("ready", file=sys.stderr)
-    for number in range(lines):
-        producer.produce("logs", f"order {number}", partition=number % 4, headers=[("a", None)])
-        if number % 60 == 59:
-            producer.flush()
-            time.sleep(0.1)
-    producer.flush()
-    print("produced all", file=sys.stderr)
-    threading.Event().wait()
+    provider.serve_forever()
 
 
 main()

@@ -1,0 +1,268 @@
+//! Wraps a consumer of librdkafka. All its methods may block.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use needle_ingest::KafkaMessage;
+use parking_lot::Mutex;
+use rdkafka::client::OAuthToken;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
+use rdkafka::message::{BorrowedMessage, Headers as _};
+use rdkafka::types::RDKafkaRespErr;
+use rdkafka::{ClientContext, Message as _, Offset, TopicPartitionList};
+
+use super::job::{Bounds, KafkaJob};
+use super::offsets::PartitionId;
+
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// A thread looks so often whether it has to stop.
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// What a client is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// It lists partitions and offsets, joins the group, and commits. It fetches nothing.
+    Control,
+    /// It fetches all partitions of this node.
+    Fetch,
+    /// It fetches a few messages of one partition at a time.
+    Probe,
+}
+
+/// What a poll has brought.
+pub(super) enum Event {
+    Message(PartitionId, KafkaMessage),
+    /// A probe has reached the end of its partition.
+    End,
+    /// A record batch cannot be unpacked. The text names its offset, but not its partition.
+    Damaged(String),
+    Nothing,
+}
+
+/// The partitions of some topics, each with the broker that leads it, if one does.
+pub(super) type Leaders = BTreeMap<PartitionId, Option<i32>>;
+
+/// Receives the callbacks of a client during its polls.
+pub(super) struct Callbacks {
+    job: Arc<KafkaJob>,
+    /// The newest assignment of the group, until the planner takes it.
+    pub(super) assignment: Mutex<Option<BTreeSet<PartitionId>>>,
+    /// Whether the brokers have denied the use of the group.
+    pub(super) is_denied: AtomicBool,
+    /// Whether a connection has failed, until the reader resets it.
+    pub(super) was_disconnected: AtomicBool,
+    damage: Mutex<Option<String>>,
+}
+
+impl ClientContext for Callbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
+        match (facility, level) {
+            // The client sends these only with the property `debug`.
+            (_, RDKafkaLogLevel::Debug) => tracing::info!("Kafka: {facility} {text}"),
+            ("FAIL", _) => self.was_disconnected.store(true, Ordering::Relaxed),
+            ("COMMITFAIL", _) | (_, RDKafkaLogLevel::Info | RDKafkaLogLevel::Notice) => {
+                tracing::debug!("Kafka: {text}");
+            }
+            _ => self.job.log("client", text),
+        }
+    }
+
+    fn stats_raw(&self, _: &[u8]) {}
+
+    fn error(&self, error: KafkaError, reason: &str) {
+        match error.rdkafka_error_code() {
+            Some(Code::PartitionEOF) => {}
+            // These come from rdkafka_msgset_reader.c.
+            Some(Code::BadCompression | Code::BadMessage | Code::NotImplemented)
+                if reason.starts_with("Decompression") || reason.contains(" at offset ") =>
+            {
+                *self.damage.lock() = Some(reason.to_owned());
+            }
+            Some(Code::GroupAuthorizationFailed) => {
+                self.is_denied.store(true, Ordering::Relaxed);
+                self.job.log(
+                    "group",
+                    "this user may not read the consumer group: needle reads on, but Kafka's \
+                     tools show no lag",
+                );
+            }
+            // Each broker has an error of its own, which names the cause.
+            Some(Code::AllBrokersDown) => self.was_disconnected.store(true, Ordering::Relaxed),
+            Some(Code::BrokerTransportFailure | Code::Resolve | Code::SSL) => {
+                self.job.fail("connection", &format!("cannot reach {reason}"));
+            }
+            Some(Code::Authentication) => self.job.fail("authentication", reason),
+            _ => self.job.fail("error", reason),
+        }
+    }
+
+    fn generate_oauth_token(&self, _: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        let source = self.job.settings.tokens.as_ref().ok_or("set --kafka-sasl")?;
+        Ok(self.job.block_on(source.token())?)
+    }
+}
+
+impl ConsumerContext for Callbacks {
+    /// Hands an assignment to the planner. The node keeps its partitions until it gets new ones,
+    /// because two readers of a partition do no harm.
+    fn rebalance(
+        &self,
+        consumer: &BaseConsumer<Callbacks>,
+        event: RDKafkaRespErr,
+        partitions: &mut TopicPartitionList,
+    ) {
+        let answered = if event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS {
+            *self.assignment.lock() = Some(entries(partitions).into_keys().collect());
+            consumer.assign(&TopicPartitionList::new())
+        } else {
+            consumer.unassign()
+        };
+        answered.unwrap_or_else(|error| self.job.fail("group", &error.to_string()));
+    }
+}
+
+pub(super) struct Client(BaseConsumer<Callbacks>);
+
+impl Client {
+    pub(super) fn new(job: &Arc<KafkaJob>, purpose: Purpose) -> Result<Client, String> {
+        let mut config = job.settings.client.clone();
+        if purpose == Purpose::Probe {
+            config.set("enable.partition.eof", "true").set("queued.min.messages", "1");
+            config.set("fetch.min.bytes", "1").set("fetch.wait.max.ms", "10");
+            config.set("fetch.error.backoff.ms", "10");
+        }
+        let callbacks = Callbacks {
+            job: job.clone(),
+            assignment: Mutex::default(),
+            is_denied: AtomicBool::default(),
+            was_disconnected: AtomicBool::default(),
+            damage: Mutex::default(),
+        };
+        config.create_with_context(callbacks).map(Client).map_err(|error| error.to_string())
+    }
+
+    pub(super) fn callbacks(&self) -> &Callbacks {
+        self.0.context()
+    }
+
+    pub(super) fn poll(&self, timeout: Duration) -> Event {
+        match self.0.poll(timeout) {
+            Some(Ok(message)) => {
+                let topic = message.topic().to_owned();
+                let id = PartitionId { topic, partition: message.partition() };
+                Event::Message(id, owned(&message))
+            }
+            Some(Err(KafkaError::PartitionEOF(_))) => Event::End,
+            _ => self.callbacks().damage.lock().take().map_or(Event::Nothing, Event::Damaged),
+        }
+    }
+
+    /// Lists the partitions of a topic, or of all topics. A topic that does not exist has none.
+    pub(super) fn leaders(&self, topic: Option<&str>) -> Result<Leaders, String> {
+        let found = self.0.fetch_metadata(topic, REQUEST_TIMEOUT);
+        let found = found.map_err(|error| format!("cannot reach the brokers: {error}"))?;
+        let mut leaders = Leaders::new();
+        for topic in found.topics() {
+            for partition in topic.partitions() {
+                let id = PartitionId { topic: topic.name().to_owned(), partition: partition.id() };
+                let mut brokers = found.brokers().iter().map(|broker| broker.id());
+                leaders.insert(id, brokers.find(|broker| *broker == partition.leader()));
+            }
+        }
+        Ok(leaders)
+    }
+
+    /// Asks for the bounds of partitions. It fails if one of their leaders does not answer.
+    pub(super) fn bounds(&self, ids: &[&PartitionId], wait: Duration) -> Result<Bounds, String> {
+        // As times, these two offsets mean the ends (Kafka protocol guide, "ListOffsets").
+        let ask = |end| {
+            let found = self.0.offsets_for_times(list(ids.iter().map(|id| (*id, end))), wait);
+            found.map(|it| entries(&it)).map_err(|it| format!("cannot list the offsets: {it}"))
+        };
+        let starts = ask(Offset::Beginning)?;
+        let ends = ask(Offset::End)?.into_iter();
+        Ok(ends.filter_map(|(id, end)| Some((id.clone(), (*starts.get(&id)?)?..end?))).collect())
+    }
+
+    /// Ends the fetches of partitions, and drops what they have fetched.
+    pub(super) fn stop_fetching(
+        &self,
+        is_ended: impl Fn(&PartitionId) -> bool,
+    ) -> Result<(), String> {
+        let assigned = entries(&self.0.assignment().map_err(|error| error.to_string())?);
+        let ended = assigned.keys().filter(|id| is_ended(id)).map(|id| (id, Offset::Invalid));
+        self.0.incremental_unassign(&list(ended)).map_err(|error| error.to_string())
+    }
+
+    /// Fetches partitions from these offsets on, beside the others.
+    pub(super) fn fetch_from(&self, offsets: &BTreeMap<PartitionId, i64>) -> Result<(), String> {
+        self.stop_fetching(|id| offsets.contains_key(id))?;
+        let offsets = list(offsets.iter().map(|(id, offset)| (id, Offset::Offset(*offset))));
+        self.0.incremental_assign(&offsets).map_err(|error| error.to_string())
+    }
+
+    /// Returns the offsets behind all that the polls have passed.
+    pub(super) fn positions(&self) -> BTreeMap<PartitionId, Option<i64>> {
+        self.0.position().map(|positions| entries(&positions)).unwrap_or_default()
+    }
+
+    /// Joins the group for these topics.
+    pub(super) fn subscribe(&self, topics: &BTreeSet<String>) -> Result<(), String> {
+        let topics = Vec::from_iter(topics.iter().map(String::as_str));
+        self.0.subscribe(&topics).map_err(|error| error.to_string())
+    }
+
+    /// Sends offsets to the group, and does not wait for the answer.
+    pub(super) fn commit<'i>(&self, offsets: impl Iterator<Item = (&'i PartitionId, i64)>) {
+        let offsets = list(offsets.map(|(id, offset)| (id, Offset::Offset(offset))));
+        if offsets.count() > 0
+            && let Err(error) = self.0.commit(&offsets, CommitMode::Async)
+        {
+            self.callbacks().job.log("commit", &error.to_string());
+        }
+    }
+}
+
+fn list<'i>(offsets: impl Iterator<Item = (&'i PartitionId, Offset)>) -> TopicPartitionList {
+    let mut list = TopicPartitionList::new();
+    for (id, offset) in offsets {
+        // It refuses only a negative offset, and the partition then has none.
+        list.add_partition(&id.topic, id.partition).set_offset(offset).ok();
+    }
+    list
+}
+
+fn entries(list: &TopicPartitionList) -> BTreeMap<PartitionId, Option<i64>> {
+    let entries = list.elements().into_iter().map(|entry| {
+        let id = PartitionId { topic: entry.topic().to_owned(), partition: entry.partition() };
+        (id, entry.offset().to_raw().filter(|offset| *offset >= 0 && entry.error().is_ok()))
+    });
+    entries.collect()
+}
+
+fn owned(message: &BorrowedMessage<'_>) -> KafkaMessage {
+    let mut headers = Vec::new();
+    if let Some(all) = message.headers() {
+        for index in 0..all.count() {
+            // `BorrowedHeaders::try_get` panics at a name that is not UTF-8.
+            if let Ok(Some(header)) = catch_unwind(AssertUnwindSafe(|| all.try_get(index))) {
+                headers.push((header.key.to_owned(), header.value.unwrap_or_default().to_vec()));
+            }
+        }
+    }
+    KafkaMessage {
+        offset: message.offset(),
+        time_ms: message.timestamp().to_millis().unwrap_or(-1),
+        key: message.key().unwrap_or_default().to_vec(),
+        value: message.payload().unwrap_or_default().to_vec(),
+        headers,
+    }
+}

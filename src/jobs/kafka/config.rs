@@ -1,0 +1,264 @@
+//! Checks the settings, and translates them to the properties of librdkafka (its
+//! `CONFIGURATION.md`).
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use needle_storage::model::Tenant;
+use rdkafka::ClientConfig;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::BaseConsumer;
+use rdkafka::error::KafkaError;
+use regex::Regex;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+use super::oauth::{TokenSource, read_secret};
+use crate::exit::ConfigError;
+use crate::settings::{KafkaStart, Settings};
+
+/// The properties that a user may change.
+const DEFAULTS: [(&str, &str); 8] = [
+    ("client.id", "needle"),
+    ("check.crcs", "true"),
+    ("fetch.min.bytes", "262144"),
+    // A response may grow tenfold when the client decompresses it.
+    ("fetch.max.bytes", "4194304"),
+    ("queued.max.messages.kbytes", "8192"),
+    ("fetch.queue.backoff.ms", "10"),
+    ("reconnect.backoff.max.ms", "2000"),
+    ("topic.metadata.refresh.interval.ms", "10000"),
+];
+/// The properties on which the job relies.
+const FIXED: [(&str, &str); 7] = [
+    ("auto.offset.reset", "earliest"),
+    ("enable.auto.commit", "false"),
+    ("enable.auto.offset.store", "false"),
+    ("enable.partition.eof", "false"),
+    ("group.protocol", "classic"),
+    ("log.connection.close", "true"),
+    ("partition.assignment.strategy", "roundrobin"),
+];
+/// The default of a broker's `group.min.session.timeout.ms`.
+const SESSION_MS_MIN: u64 = 6_000;
+/// The default of a client's `session.timeout.ms`.
+const SESSION_MS_MAX: u64 = 45_000;
+/// The longest name of a topic (Kafka, `Topic.java`).
+const TOPIC_BYTES_MAX: usize = 249;
+
+/// What the job has to know before the server starts.
+pub(crate) struct KafkaSettings {
+    pub(super) client: ClientConfig,
+    pub(super) tokens: Option<TokenSource>,
+    pub(super) topics: Vec<Topics>,
+    pub(super) group: String,
+    pub(super) tenant: Tenant,
+    pub(super) starts_at_newest: bool,
+    /// In a cluster: the time after which the group gives up a silent node.
+    pub(super) session: Option<Duration>,
+}
+
+/// An entry of `--kafka-topics`: a name, or a pattern that begins with `^`.
+pub(super) struct Topics {
+    pub(super) text: String,
+    pattern: Option<Regex>,
+}
+
+impl Topics {
+    fn parse(text: &str) -> Result<Topics, String> {
+        let pattern = text.starts_with('^').then(|| Regex::new(text)).transpose();
+        let pattern = pattern.map_err(|error| format!("--kafka-topics {text}: {error}"))?;
+        if pattern.is_none() && (text.len() > TOPIC_BYTES_MAX || text.contains(['*', '\0'])) {
+            return Err(format!(
+                "--kafka-topics {text} is not a topic: a pattern begins with ^, e.g. ^logs-.*"
+            ));
+        }
+        Ok(Topics { text: text.to_owned(), pattern })
+    }
+
+    pub(super) fn is_pattern(&self) -> bool {
+        self.pattern.is_some()
+    }
+
+    /// Returns whether it means a topic. A pattern leaves out Kafka's internal ones.
+    pub(super) fn matches(&self, topic: &str) -> bool {
+        match &self.pattern {
+            Some(pattern) => pattern.is_match(topic) && !topic.starts_with("__"),
+            None => self.text == topic,
+        }
+    }
+}
+
+impl KafkaSettings {
+    /// Checks the settings and reads the files that they name. None if this node reads no topics.
+    pub(crate) fn of(settings: &Settings) -> Result<Option<KafkaSettings>, ConfigError> {
+        match (settings.kafka.is_empty(), settings.kafka_topics.is_empty()) {
+            (true, true) => Ok(None),
+            (false, false) if !settings.roles().ingest => Ok(None),
+            (false, false) => KafkaSettings::read(settings).map(Some).map_err(ConfigError),
+            _ => Err(ConfigError("Kafka needs both --kafka and --kafka-topics".to_owned())),
+        }
+    }
+
+    fn read(settings: &Settings) -> Result<KafkaSettings, String> {
+        let mut properties = properties(settings)?;
+        let mut client = ClientConfig::new();
+        for (name, value) in DEFAULTS.into_iter().chain(FIXED) {
+            client.set(name, value);
+        }
+        client.set_log_level(RDKafkaLogLevel::Debug);
+        client.set("bootstrap.servers", brokers(settings)?);
+        let group = Some(settings.kafka_group.as_str()).filter(|name| !name.is_empty());
+        client.set("group.id", group.unwrap_or("needle"));
+        let given_ms = properties.get("session.timeout.ms").and_then(|it| it.parse().ok());
+        let lease_ms = settings.node().map(|it| it.lease_ms.clamp(SESSION_MS_MIN, SESSION_MS_MAX));
+        let session_ms = lease_ms.map(|lease_ms| given_ms.unwrap_or(lease_ms));
+        if let Some(session_ms) = session_ms {
+            client.set("session.timeout.ms", session_ms.to_string());
+            client.set("heartbeat.interval.ms", (SESSION_MS_MIN / 3).to_string());
+        }
+        let tokens = set_sasl(&mut client, settings, &mut properties)?;
+        let is_msk = matches!(tokens, Some(TokenSource::Msk { .. }));
+        let has_tls = set_tls(&mut client, settings)? || is_msk;
+        let sasl = if settings.kafka_sasl.is_some() { "sasl_" } else { "" };
+        let transport = if has_tls { "ssl" } else { "plaintext" };
+        client.set("security.protocol", format!("{sasl}{transport}"));
+        client.extend(properties);
+        trust_the_system(&mut client);
+        check(&client)?;
+        let topics = settings.kafka_topics.iter().map(|it| it.trim()).filter(|it| !it.is_empty());
+        let tenant = Tenant::new(&settings.kafka_tenant);
+        Ok(KafkaSettings {
+            client,
+            tokens,
+            topics: topics.map(Topics::parse).collect::<Result<_, _>>()?,
+            group: settings.kafka_group.clone(),
+            tenant: tenant.map_err(|error| format!("--kafka-tenant: {error}"))?,
+            starts_at_newest: settings.kafka_start == KafkaStart::Newest,
+            session: session_ms.map(Duration::from_millis),
+        })
+    }
+}
+
+/// Returns the user's properties, if none of them conflicts with the job.
+fn properties(settings: &Settings) -> Result<BTreeMap<String, String>, String> {
+    let mut properties = settings.kafka_properties.clone();
+    for (name, value) in &properties {
+        // librdkafka also takes the properties of topics with this prefix.
+        let advice = match name.trim_start_matches("topic.") {
+            "bootstrap.servers" | "metadata.broker.list" => "use --kafka",
+            "group.id" if value.is_empty() => "give it a value",
+            name if !FIXED.iter().any(|it| it.0 == name && it.1 != value) => continue,
+            "auto.offset.reset" => "use --kafka-start",
+            _ => "remove it, because needle sets it",
+        };
+        return Err(format!("kafka_properties cannot set {name}: {advice}"));
+    }
+    if let Some(mechanism) = properties.remove("sasl.mechanisms") {
+        properties.insert("sasl.mechanism".to_owned(), mechanism);
+    }
+    Ok(properties)
+}
+
+fn brokers(settings: &Settings) -> Result<String, String> {
+    let addresses = Vec::from_iter(settings.kafka.iter().map(|address| address.trim()));
+    let has_port = |address: &str| {
+        let parts = address.rsplit_once(':');
+        parts.is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
+    };
+    match addresses.iter().find(|address| !has_port(address)) {
+        Some(it) => Err(format!("--kafka {it} is not an address: use HOST:PORT, e.g. kafka:9092")),
+        None => Ok(addresses.join(",")),
+    }
+}
+
+/// Sets the mechanism, and returns the source of its tokens if it needs some.
+fn set_sasl(
+    client: &mut ClientConfig,
+    settings: &Settings,
+    properties: &mut BTreeMap<String, String>,
+) -> Result<Option<TokenSource>, String> {
+    let Settings { kafka_sasl, kafka_user, kafka_password_file, .. } = settings;
+    let of_table = properties.get("sasl.mechanism").filter(|name| *name == "OAUTHBEARER");
+    let mechanism = kafka_sasl.as_ref().or(of_table).map(|name| name.to_ascii_lowercase());
+    let tokens = match (mechanism.as_deref(), kafka_user, kafka_password_file) {
+        (None, None, None) => return Ok(None),
+        (Some("oauthbearer"), ..) => TokenSource::of(settings, properties)?,
+        (Some("aws-msk-iam"), ..) => TokenSource::of_msk(&settings.kafka)?,
+        (Some(name), ..) if !matches!(name, "plain" | "scram-sha-256" | "scram-sha-512") => {
+            return Err(format!(
+                "--kafka-sasl {name} is not supported: use plain, scram-sha-256, scram-sha-512, \
+                 oauthbearer or aws-msk-iam"
+            ));
+        }
+        (Some(name), Some(user), Some(path)) => {
+            client.set("sasl.mechanism", name.to_ascii_uppercase());
+            client.set("sasl.username", user).set("sasl.password", read_secret(path)?);
+            return Ok(None);
+        }
+        _ => return Err("SASL needs --kafka-sasl, --kafka-user and --kafka-password-file".into()),
+    };
+    client.set("sasl.mechanism", "OAUTHBEARER");
+    Ok(Some(tokens))
+}
+
+/// Sets the certificates, and returns whether the settings ask for TLS.
+fn set_tls(client: &mut ClientConfig, settings: &Settings) -> Result<bool, String> {
+    let Settings { kafka_tls, kafka_ca, kafka_cert, kafka_key, .. } = settings;
+    if let Some(path) = kafka_ca {
+        client.set("ssl.ca.pem", certificates(path)?);
+    }
+    match (kafka_cert, kafka_key) {
+        (None, None) => {}
+        (Some(certificate), Some(key)) => {
+            client.set("ssl.certificate.pem", certificates(certificate)?);
+            client.set("ssl.key.pem", read_secret(key)?);
+        }
+        _ => return Err("a client certificate needs both --kafka-cert and --kafka-key".to_owned()),
+    }
+    Ok(*kafka_tls || kafka_ca.is_some() || kafka_cert.is_some())
+}
+
+/// Gives the client the CAs of the system, unless it has some. The linked OpenSSL knows none.
+fn trust_the_system(client: &mut ClientConfig) {
+    let protocol = client.get("security.protocol").unwrap_or_default().to_ascii_lowercase();
+    let has_ca = client.get("ssl.ca.pem").or(client.get("ssl.ca.location")).is_some();
+    if protocol.ends_with("ssl") && !has_ca {
+        let found = rustls_native_certs::load_native_certs().certs;
+        client.extend((!found.is_empty()).then(|| ("ssl.ca.pem".to_owned(), pem(&found))));
+    }
+}
+
+fn certificates(path: &Path) -> Result<String, String> {
+    let text = read_secret(path)?;
+    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    match read.map_err(|error| format!("cannot read {}: {error}", path.display()))?.as_slice() {
+        [] => Err(format!("{} has no certificate in PEM", path.display())),
+        certificates => Ok(pem(certificates)),
+    }
+}
+
+fn pem(certificates: &[CertificateDer<'_>]) -> String {
+    let blocks = certificates.iter().map(|certificate| {
+        let lines = String::from_iter(certificate.chunks(48).map(|it| STANDARD.encode(it) + "\n"));
+        format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
+    });
+    blocks.collect()
+}
+
+/// Lets librdkafka check the properties and the keys, with a client that knows no broker.
+fn check(client: &ClientConfig) -> Result<(), String> {
+    let mut client = client.clone();
+    client.remove("bootstrap.servers").remove("group.id").set("log_level", "0");
+    client.create::<BaseConsumer>().map(drop).map_err(|error| match error {
+        // The text of this error has the value, which may be a secret.
+        KafkaError::ClientConfig(_, reason, ..) => format!("kafka_properties: {reason}"),
+        KafkaError::ClientCreation(reason) if reason.contains("key values mismatch") => {
+            format!("--kafka-key does not fit --kafka-cert: {reason}")
+        }
+        error => format!("the settings of Kafka cannot be used: {error}"),
+    })
+}

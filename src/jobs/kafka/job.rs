@@ -1,0 +1,141 @@
+//! Holds what the threads of the job share, and reports their problems.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use needle_ingest::Ingest;
+use needle_storage::Store;
+use needle_storage::model::Tenant;
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+use super::config::KafkaSettings;
+use super::offsets::{OffsetStore, PartitionId};
+
+/// The same kind of problem is logged at most so often.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+type Report = dyn Fn(&Tenant, &str) + Send + Sync;
+
+/// The offsets that the brokers have of each partition, without those of open transactions.
+pub(super) type Bounds = BTreeMap<PartitionId, Range<i64>>;
+
+needle_storage::metrics! {
+    /// Metrics of the job.
+    pub(super) struct KafkaMetrics {
+        /// Messages of a partition that are not stored yet.
+        pub(super) lag: Family<PartitionId, Gauge> = "needle_kafka_lag",
+        /// Messages that Kafka has deleted before they were read.
+        expired: Counter = "needle_kafka_expired_messages",
+        /// Failed attempts to reach a broker, to find a topic or to keep an offset.
+        errors: Counter = "needle_kafka_errors",
+        /// Messages that cannot be read, whose values were saved in _needle/dead-letter.
+        pub(super) dead_letters: Counter = "needle_kafka_dead_letters",
+    }
+}
+
+/// What the planner tells the reader.
+#[derive(Default)]
+pub(super) struct Plan {
+    /// The partitions that this node reads.
+    pub(super) partitions: BTreeSet<PartitionId>,
+    /// The bounds of a few seconds ago. A partition without a leader has none.
+    pub(super) bounds: Bounds,
+}
+
+/// What the reader has done since the planner last asked.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// Whether it has finished a batch, which may be empty.
+    pub(super) has_finished: bool,
+    /// The partitions whose offsets another node has changed.
+    pub(super) conflicts: BTreeSet<PartitionId>,
+}
+
+/// Reads the topics until it is stopped.
+pub(crate) struct KafkaJob {
+    pub(super) settings: KafkaSettings,
+    pub(super) ingest: Ingest,
+    pub(super) store: Arc<Store>,
+    pub(super) offsets: OffsetStore,
+    pub(super) metrics: KafkaMetrics,
+    pub(super) plan: Mutex<Arc<Plan>>,
+    pub(super) progress: Mutex<Progress>,
+    /// Is cancelled when the reader has stopped, or the server no longer waits for it.
+    pub(super) ended: CancellationToken,
+    runtime: Handle,
+    /// Gets each problem, for the status.
+    report: Box<Report>,
+    /// When each kind of problem was logged.
+    logged: Mutex<BTreeMap<&'static str, Instant>>,
+}
+
+impl KafkaJob {
+    pub(crate) fn new(
+        settings: KafkaSettings,
+        ingest: Ingest,
+        store: &Arc<Store>,
+        report: impl Fn(&Tenant, &str) + Send + Sync + 'static,
+        registry: &mut Registry,
+    ) -> Arc<KafkaJob> {
+        Arc::new(KafkaJob {
+            offsets: OffsetStore::new(store.metadata(), &settings.group),
+            settings,
+            ingest,
+            store: store.clone(),
+            metrics: KafkaMetrics::register(registry),
+            plan: Mutex::default(),
+            progress: Mutex::default(),
+            ended: CancellationToken::new(),
+            runtime: Handle::current(),
+            report: Box::new(report),
+            logged: Mutex::default(),
+        })
+    }
+
+    /// Waits for a future on a thread of the job.
+    pub(super) fn block_on<T>(
+        &self,
+        work: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, String> {
+        let outcome = self.runtime.block_on(self.ended.run_until_cancelled(work));
+        outcome.unwrap_or_else(|| Err("the server is shutting down".to_owned()))
+    }
+
+    /// Counts and reports messages that Kafka no longer has.
+    pub(super) fn count_expired(&self, id: &PartitionId, count: i64) {
+        if count > 0 {
+            self.metrics.expired.inc_by(count.unsigned_abs());
+            let problem = format!("{id}: Kafka has deleted {count} messages before they were read");
+            self.warn("expired", &problem);
+        }
+    }
+
+    /// Counts and reports a failed attempt.
+    pub(super) fn fail(&self, kind: &'static str, problem: &str) {
+        self.metrics.errors.inc();
+        self.warn(kind, &format!("{problem}; retrying"));
+    }
+
+    /// Shows a problem in the status and in the log.
+    pub(super) fn warn(&self, kind: &'static str, problem: &str) {
+        (self.report)(&self.settings.tenant, problem);
+        self.log(kind, problem);
+    }
+
+    /// Logs a problem, unless one of its kind was logged lately.
+    pub(super) fn log(&self, kind: &'static str, problem: &str) {
+        let mut logged = self.logged.lock();
+        if logged.get(kind).is_none_or(|last| last.elapsed() >= LOG_INTERVAL) {
+            logged.insert(kind, Instant::now());
+            tracing::warn!("Kafka: {problem}");
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! Stores the messages of this node's partitions. A batch has those of all partitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use needle_ingest::{KafkaMessage, KafkaRun};
+use tokio_util::sync::CancellationToken;
+
+use super::client::{Client, Event, Leaders, POLL_TIMEOUT, REQUEST_TIMEOUT};
+use super::job::{KafkaJob, Plan};
+use super::offsets::{Claim, PartitionId};
+use super::position::Position;
+use super::probe::Probe;
+
+/// A batch ends after this time, or with so many bytes in memory.
+const BATCH_INTERVAL: Duration = Duration::from_millis(500);
+const BATCH_BYTES: usize = 8 << 20;
+/// The pause after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// The time between two tries to repeat a claimed batch. The reader reads on meanwhile.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Why a batch has ended.
+#[derive(PartialEq, Eq)]
+enum Ending {
+    /// The client holds no more messages.
+    Drained,
+    /// The client may hold more.
+    Early,
+    Damaged(String),
+}
+
+pub(super) struct Reader {
+    job: Arc<KafkaJob>,
+    fetching: Client,
+    control: Arc<Client>,
+    stop: CancellationToken,
+    positions: BTreeMap<PartitionId, Position>,
+    /// When to look for claims that a crash or another node has left.
+    recovery_due: Option<Instant>,
+    /// The claim of a stored batch, until it is removed.
+    finished: Option<String>,
+}
+
+impl Reader {
+    pub(super) fn new(
+        job: Arc<KafkaJob>,
+        fetching: Client,
+        control: Arc<Client>,
+        stop: CancellationToken,
+    ) -> Reader {
+        let positions = BTreeMap::new();
+        Reader { job, fetching, control, stop, positions, recovery_due: None, finished: None }
+    }
+
+    /// Reads until the stop. After a failure, it begins again at the saved offsets.
+    pub(super) fn run(&mut self) {
+        while !self.stop.is_cancelled() && !self.job.ended.is_cancelled() {
+            if let Err(error) = self.read_batch() {
+                self.job.fail("reader", &error);
+                self.positions.clear();
+                std::thread::sleep(RETRY_PAUSE);
+            }
+        }
+    }
+
+    fn read_batch(&mut self) -> Result<(), String> {
+        self.remove_claim()?;
+        let plan = self.job.plan.lock().clone();
+        self.follow(&plan)?;
+        if self.recovery_due.take_if(|due| *due <= Instant::now()).is_some() {
+            self.recover()?;
+        }
+        let ending = self.gather();
+        self.adjust(&plan, ending == Ending::Drained);
+        if let Some((claim, runs)) = self.claim()? {
+            self.store(&claim, &runs)?;
+            self.finished = Some(claim.id);
+            self.remove_claim()?;
+        }
+        if let Ending::Damaged(reason) = ending {
+            self.skip_damage(&plan, &reason)?;
+        }
+        self.job.progress.lock().has_finished = true;
+        Ok(())
+    }
+
+    /// Makes the client fetch the partitions of the plan, each where its position says.
+    fn follow(&mut self, plan: &Plan) -> Result<(), String> {
+        if !self.positions.keys().eq(&plan.partitions) {
+            self.positions.retain(|id, _| plan.partitions.contains(id));
+            self.fetching.stop_fetching(|id| !self.positions.contains_key(id))?;
+            let offsets = self.job.offsets.load()?;
+            for id in &plan.partitions {
+                if let Some(saved) = offsets.get(id).filter(|_| !self.positions.contains_key(id)) {
+                    self.positions.insert(id.clone(), Position::new(saved.clone()));
+                    self.recovery_due.get_or_insert_with(Instant::now);
+                }
+            }
+        }
+        let positions = self.positions.iter_mut();
+        let starts = positions.filter_map(|(id, it)| it.restart().map(|at| (id.clone(), at)));
+        let starts = BTreeMap::from_iter(starts);
+        if starts.is_empty() { Ok(()) } else { self.fetching.fetch_from(&starts) }
+    }
+
+    /// Hands fetched messages to their positions, until the batch ends.
+    fn gather(&mut self) -> Ending {
+        let began = Instant::now();
+        let mut bytes = 0;
+        let mut ending = Ending::Early;
+        while bytes < BATCH_BYTES && began.elapsed() < BATCH_INTERVAL && !self.stop.is_cancelled() {
+            let event = self.fetching.poll(POLL_TIMEOUT);
+            // The broker that answers next may have other messages.
+            if self.fetching.callbacks().was_disconnected.swap(false, Ordering::Relaxed) {
+                self.positions.values_mut().for_each(Position::check_again);
+            }
+            ending = match event {
+                Event::Message(id, message) => {
+                    bytes += memory_bytes(&message);
+                    match self.positions.get_mut(&id) {
+                        Some(position) => position.take(message),
+                        None => drop(self.fetching.stop_fetching(|other| *other == id)),
+                    }
+                    Ending::Early
+                }
+                Event::Damaged(reason) => return Ending::Damaged(reason),
+                Event::End | Event::Nothing => Ending::Drained,
+            };
+        }
+        ending
+    }
+
+    /// Accounts for the offsets that have brought no message.
+    fn adjust(&mut self, plan: &Plan, is_drained: bool) {
+        for (id, offset) in self.fetching.positions() {
+            if let Some((position, offset)) = self.positions.get_mut(&id).zip(offset) {
+                position.pass_markers(offset);
+            }
+        }
+        let mut doubted = Vec::new();
+        for (id, earlier) in &plan.bounds {
+            let Some(position) = self.positions.get_mut(id) else { continue };
+            if let Some(lost) = position.rewound.take() {
+                let problem = format!(
+                    "{id}: the partition has lost messages that were read, up to the offset {}: \
+                     reading on at {}",
+                    lost.end, lost.start
+                );
+                self.job.warn("loss", &problem);
+            }
+            doubted.extend(position.needs_bounds(earlier).then_some(id));
+        }
+        if doubted.is_empty() {
+            return;
+        }
+        // After a failure, which the planner reports, the next batch asks again.
+        for (id, bounds) in self.control.bounds(&doubted, RETRY_PAUSE).unwrap_or_default() {
+            if let Some(position) = self.positions.get_mut(&id) {
+                self.job.count_expired(&id, position.apply(&bounds, is_drained));
+            }
+        }
+    }
+
+    /// Saves the positions, and claims their messages. It leaves out and forgets the partitions in
+    /// which another node has read on.
+    fn claim(&mut self) -> Result<Option<(Claim, Vec<KafkaRun>)>, String> {
+        let positions = self.positions.iter_mut();
+        let changed = positions.filter_map(|(id, it)| it.checkpoint().map(|new| (id, it, new)));
+        let changed = Vec::from_iter(changed);
+        if changed.is_empty() {
+            return Ok(None);
+        }
+        let name = uuid::Uuid::new_v4().to_string();
+        let (claim, conflicts) = self.job.offsets.update(|offsets| {
+            let mut claim = Claim { id: name.clone(), ranges: Vec::new(), is_released: false };
+            let mut conflicts = BTreeSet::new();
+            for (id, Position { saved, messages, .. }, new) in &changed {
+                if offsets.get(id) != Some(saved) {
+                    conflicts.insert(PartitionId::clone(id));
+                    continue;
+                }
+                offsets.set(id, new.clone());
+                if let Some((first, last)) = messages.first().zip(messages.last()) {
+                    claim.ranges.push((PartitionId::clone(id), first.offset..last.offset + 1));
+                }
+            }
+            if !claim.ranges.is_empty() {
+                offsets.claims.push(claim.clone());
+            }
+            (claim, conflicts)
+        })?;
+        let mut runs = Vec::new();
+        for (id, position, new) in changed {
+            position.saved = new;
+            if !position.messages.is_empty() && !conflicts.contains(id) {
+                runs.push(run_of(id, std::mem::take(&mut position.messages)));
+            }
+        }
+        self.positions.retain(|id, _| !conflicts.contains(id));
+        self.job.progress.lock().conflicts.extend(conflicts);
+        Ok((!runs.is_empty()).then_some((claim, runs)))
+    }
+
+    fn store(&self, claim: &Claim, runs: &[KafkaRun]) -> Result<(), String> {
+        let job = &self.job;
+        let key = claim.key(runs);
+        let rejections = job.block_on(job.ingest.store_kafka(&job.settings.tenant, &key, runs))?;
+        if let Some(reason) = rejections.reason {
+            job.warn("message", &format!("a record was rejected: {reason}"));
+        }
+        if !rejections.letters.is_empty() {
+            match job.store.keep_messages(rejections.letters) {
+                Ok(kept) => _ = job.metrics.dead_letters.inc_by(kept as u64),
+                Err(error) => job.warn("letter", &format!("cannot keep a dead letter: {error}")),
+            }
+        }
+        Ok(())
+    }
+
+    fn remove_claim(&mut self) -> Result<(), String> {
+        if let Some(id) = &self.finished {
+            self.job.offsets.update(|offsets| offsets.claims.retain(|claim| claim.id != *id))?;
+            self.finished = None;
+        }
+        Ok(())
+    }
+
+    /// Repeats each claimed batch that has messages of this node's partitions.
+    fn recover(&mut self) -> Result<(), String> {
+        for claim in self.job.offsets.load()?.claims {
+            if claim.ranges.iter().any(|(id, _)| self.positions.contains_key(id))
+                && let Err(error) = self.repeat(&claim)
+            {
+                self.job.fail("claim", &format!("cannot repeat an unfinished batch: {error}"));
+                self.recovery_due = Some(Instant::now() + RECOVERY_INTERVAL);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fetches and stores a claimed batch. The ranges of a missing topic stay claimed.
+    fn repeat(&self, claim: &Claim) -> Result<(), String> {
+        let mut leaders = Leaders::new();
+        for topic in BTreeSet::from_iter(claim.ranges.iter().map(|(id, _)| id.topic.as_str())) {
+            leaders.extend(self.control.leaders(Some(topic))?);
+        }
+        let ranges = Vec::from_iter(claim.ranges.iter().filter(|it| leaders.contains_key(&it.0)));
+        let ids = Vec::from_iter(ranges.iter().map(|(id, _)| id));
+        if let Some(id) = ids.iter().find(|id| leaders[**id].is_none()) {
+            return Err(format!("{id} has no leader"));
+        }
+        let bounds = self.control.bounds(&ids, REQUEST_TIMEOUT)?;
+        let probe = Probe::new(&self.job, &self.stop)?;
+        let mut runs = Vec::new();
+        for (id, range) in &ranges {
+            let kept = bounds.get(id).ok_or_else(|| format!("{id} has no leader"))?;
+            let rest = range.start.max(kept.start)..range.end.min(kept.end);
+            runs.push(run_of(id, probe.read(id, rest)?));
+        }
+        self.store(claim, &runs)?;
+        for (id, range) in &ranges {
+            self.job.count_expired(id, bounds[id].start.min(range.end) - range.start);
+        }
+        self.job.offsets.update(|offsets| {
+            for same in offsets.claims.iter_mut().filter(|it| it.id == claim.id) {
+                same.ranges.retain(|(id, _)| !leaders.contains_key(id));
+            }
+            offsets.claims.retain(|it| !it.ranges.is_empty());
+        })
+    }
+
+    /// Finds the partition whose next batch fails with this reason, and goes on behind that batch.
+    fn skip_damage(&mut self, plan: &Plan, reason: &str) -> Result<(), String> {
+        let ids = Vec::from_iter(plan.bounds.keys().filter(|id| self.positions.contains_key(id)));
+        let bounds = self.control.bounds(&ids, REQUEST_TIMEOUT)?;
+        let probe = Probe::new(&self.job, &self.stop)?;
+        let mut is_found = false;
+        for (id, position) in &mut self.positions {
+            let Some((from, bounds)) = position.fetching().zip(bounds.get(id)) else { continue };
+            if let Some(end) = probe.end_of_damage(id, from..bounds.end, reason)? {
+                probe.reject(id, position.skip(end), reason);
+                is_found = true;
+            }
+        }
+        if is_found { Ok(()) } else { Err(reason.to_owned()) }
+    }
+}
+
+fn run_of(id: &PartitionId, messages: Vec<KafkaMessage>) -> KafkaRun {
+    KafkaRun { topic: id.topic.clone(), partition: id.partition, messages }
+}
+
+fn memory_bytes(message: &KafkaMessage) -> usize {
+    let headers = message.headers.iter().map(|it| size_of_val(it) + it.0.len() + it.1.len());
+    size_of_val(message) + message.key.len() + message.value.len() + headers.sum::<usize>()
+}
