@@ -25,6 +25,10 @@ pub(crate) fn routes(ingest: &Ingest) -> Router {
     if !settings.path_prefix.is_empty() {
         router = otlp_routes(router, &settings.path_prefix, settings.metrics);
     }
+    // Loki 3 takes logs here. With this prefix, the route exists already.
+    if settings.path_prefix != "/otlp" {
+        router = router.route("/otlp/v1/logs", post(logs).fallback(wrong_method));
+    }
     router.with_state(ingest.clone())
 }
 

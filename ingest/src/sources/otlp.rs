@@ -8,7 +8,7 @@ use crate::otlp::{json, logs, spans};
 pub(super) static SOURCE: Source = Source {
     name: "otlp",
     title: "OTLP over HTTP",
-    paths: &["/v1"],
+    paths: &["/v1", "/otlp/v1/logs"],
     formats: &[
         (BodyFormat::OtlpLogsProtobuf, logs::decode),
         (BodyFormat::OtlpTracesProtobuf, spans::decode),

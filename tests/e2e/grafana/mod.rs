@@ -13,7 +13,7 @@ use prost::Message;
 use serde_json::{Value, json};
 
 use crate::guard::token;
-use crate::harness::{Server, json_lines, request_with, stdout_of};
+use crate::harness::{Server, json_lines, post, request_with, stdout_of};
 
 fn shop() -> Server {
     let server = Server::start();
@@ -27,6 +27,18 @@ fn every_case_has_its_answer_in_memory_and_in_shards() {
     check_cases(&server.url());
     server.flush();
     check_cases(&server.url());
+}
+
+#[test]
+fn a_collector_sends_logs_to_the_path_of_loki() {
+    let server = Server::start();
+    let record =
+        json!({"timeUnixNano": format!("{START}000000000"), "body": {"stringValue": "hi"}});
+    let body = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]}).to_string();
+    let headers = [("content-type", "application/json"), ("x-scope-orgid", "fake")];
+    post(&format!("{}/otlp/v1/logs", server.url()), &headers, body.as_bytes()).expect(200);
+    let found = ask(&server.url(), "/loki/api/v1/query_range?query={}&start=@0&end=@1").json();
+    assert_eq!(found["data"]["result"][0]["values"][0][1], "hi");
 }
 
 #[test]
