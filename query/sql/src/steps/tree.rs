@@ -245,6 +245,8 @@ pub enum Function {
     ValuesWithin(Within),
     /// The first value of a key in the events or links that match.
     FirstWithin(Within, ColumnPredicate),
+    /// The function of Loki's templates that the first argument names; null if it fails.
+    TemplateCall,
 }
 
 /// How `parse` reads a text.
@@ -407,6 +409,8 @@ pub enum Relation {
     Journey(Kinship),
     /// The records in the time range that have this value of the current row.
     Same(Expression),
+    /// The records of its trace that have this value of the stored record, or also lack it.
+    TraceGroup(Expression),
 }
 
 /// Which records of a journey are meant.
@@ -585,7 +589,7 @@ impl Expression {
             }
             Expression::Total(value) => value.visit(visit),
             Expression::Related(related) => {
-                if let Relation::Same(key) = &related.relation {
+                if let Relation::Same(key) | Relation::TraceGroup(key) = &related.relation {
                     key.visit(visit);
                 }
                 related.condition.visit(visit);

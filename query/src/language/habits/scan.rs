@@ -12,7 +12,7 @@ use super::super::token::{Operator, SearchText, Token, is_blank};
 use super::{lists, logql};
 use crate::language::translation::Edit;
 
-pub(in crate::language) const RELATIONS: [&str; 11] = [
+pub(in crate::language) const RELATIONS: [&str; 12] = [
     "trace",
     "journey",
     "earlier",
@@ -24,6 +24,7 @@ pub(in crate::language) const RELATIONS: [&str; 11] = [
     "descendant",
     "sibling",
     "same",
+    "trace_group",
 ];
 
 /// A token and its place in the query.

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_sql::steps::{
-    AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function, Kinship, Related,
-    Relation, StoredField,
+    AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function, Related, Relation,
+    StoredField,
 };
 use needle_storage::model::{Number, Scalar};
 use needle_storage::predicate::{Predicate, duration_ns, number};
 
-use super::names::{self, AGGREGATES, FUNCTIONS, RELATIONS, STEPS};
+use super::names::{self, AGGREGATES, FUNCTIONS, RELATIONS, RelationKind, STEPS};
 use super::scanner::Scanner;
 use super::scope::{Scope, value_test};
 use crate::language::error::{LanguageError, nearest, shown, suggestion};
@@ -238,15 +238,21 @@ impl<'a> StepParser<'a> {
     }
 
     /// `paid`, `order, paid` or `kind:span | count()`, within the parentheses of a relation.
-    fn relation(
-        &mut self,
-        kinship: Option<Kinship>,
-        form: &str,
-        position: usize,
-    ) -> Parsed<Expression> {
-        let relation = match kinship {
-            Some(kinship) => Relation::Journey(kinship),
-            None => {
+    fn relation(&mut self, kind: RelationKind, form: &str, position: usize) -> Parsed<Expression> {
+        let relation = match kind {
+            RelationKind::Of(kinship) => Relation::Journey(kinship),
+            RelationKind::TraceGroup => {
+                let before = self.relations;
+                let (key, _) =
+                    self.within(Scope::default(), CallTarget::Column, StepParser::expression)?;
+                if self.relations > before {
+                    let message = "this value depends on other records: group by one of the record";
+                    return Err(LanguageError::new(position, message));
+                }
+                self.comma(form)?;
+                Relation::TraceGroup(key)
+            }
+            RelationKind::Same => {
                 let position = self.scanner.position();
                 self.expect_name(position);
                 let name = self.scanner.name(form)?;

@@ -3,6 +3,8 @@
 use needle_sql::steps::{AggregateFunction, Function, Kinship};
 use needle_storage::model::Within;
 
+use self::RelationKind::{Of, Same, TraceGroup};
+
 /// A name of the language.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry<T> {
@@ -110,7 +112,7 @@ pub(crate) enum FunctionKind {
     First(Within),
 }
 
-pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 33] = {
+pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 34] = {
     use FunctionKind::*;
     use Within::{Events, Links};
     [
@@ -146,23 +148,32 @@ pub(crate) static FUNCTIONS: [Entry<FunctionKind>; 33] = {
         entry("stream_labels()", StreamLabels, "the service and the resource as labels"),
         entry("convert(took, 'seconds')", Plain(Function::Convert, 2, 2), "a number, as in Loki"),
         entry("fits(body, 'got <_>')", Plain(Function::Fits, 2, 2), "Loki's pattern filter"),
+        entry("template_call('div', a, 2)", Plain(Function::TemplateCall, 2, 64), "as in Loki"),
         entry("fail(problem)", Plain(Function::Fail, 1, 1), "ends the query, unless it is null"),
     ]
 };
 
-/// The meaning is none for `same`.
-pub(crate) static RELATIONS: [Entry<Option<Kinship>>; 11] = [
-    entry("journey(level:error)", Some(Kinship::All), "a record of its journey"),
-    entry("trace(status:error)", Some(Kinship::Trace), "a record with its trace id"),
-    entry("earlier(paid)", Some(Kinship::Earlier), "an earlier record of its journey"),
-    entry("later(paid)", Some(Kinship::Later), "a later record of its journey"),
-    entry("node(level:error)", Some(Kinship::Node), "the span or a log of its node"),
-    entry("parent(service:web)", Some(Kinship::Parent), "a record of the node above"),
-    entry("ancestor(service:web)", Some(Kinship::Ancestor), "a record of any node above"),
-    entry("child(has:error)", Some(Kinship::Child), "a record of a node below"),
-    entry("descendant(has:error)", Some(Kinship::Descendant), "a record of any node below"),
-    entry("sibling(has:error)", Some(Kinship::Sibling), "a record of another child of its parent"),
-    entry("same(order, paid)", None, "a record with its value of a field"),
+/// Which records a relation names.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RelationKind {
+    Of(Kinship),
+    Same,
+    TraceGroup,
+}
+
+pub(crate) static RELATIONS: [Entry<RelationKind>; 12] = [
+    entry("journey(level:error)", Of(Kinship::All), "a record of its journey"),
+    entry("trace(status:error)", Of(Kinship::Trace), "a record with its trace id"),
+    entry("earlier(paid)", Of(Kinship::Earlier), "an earlier record of its journey"),
+    entry("later(paid)", Of(Kinship::Later), "a later record of its journey"),
+    entry("node(level:error)", Of(Kinship::Node), "the span or a log of its node"),
+    entry("parent(service:web)", Of(Kinship::Parent), "a record of the node above"),
+    entry("ancestor(service:web)", Of(Kinship::Ancestor), "a record of any node above"),
+    entry("child(has:error)", Of(Kinship::Child), "a record of a node below"),
+    entry("descendant(has:error)", Of(Kinship::Descendant), "a record of any node below"),
+    entry("sibling(has:error)", Of(Kinship::Sibling), "a record of another child of its parent"),
+    entry("same(order, paid)", Same, "a record with its value of a field"),
+    entry("trace_group(name, status:error)", TraceGroup, "a record of its trace with its value"),
 ];
 
 /// Whether a name before a parenthesis is a call.

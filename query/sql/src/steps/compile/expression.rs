@@ -305,6 +305,7 @@ pub(super) fn kind_of_call(function: &Function, last_argument: Option<Kind>) -> 
         MemberNamed | Type | Labels | StreamLabels | Fail | ValuesWithin(_) | FirstWithin(..) => {
             Kind::Text
         }
+        TemplateCall => Kind::Text,
         Duration => Kind::Duration,
         Length | Bytes => Kind::Int,
         _ => Kind::Double,

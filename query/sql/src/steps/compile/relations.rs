@@ -62,6 +62,7 @@ impl Planner<'_> {
         for related in relations {
             match &related.relation {
                 Relation::Journey(kinship) => of_journeys.push((related, *kinship)),
+                Relation::TraceGroup(_) => of_journeys.push((related, Kinship::Trace)),
                 Relation::Same(key) => {
                     let value = self.same(plan, related, key)?;
                     plan.related.insert(address(related), value);
@@ -97,6 +98,9 @@ impl Planner<'_> {
         needs_self_time: bool,
     ) -> Planned<()> {
         let needs_tree = relations.iter().any(|(_, kinship)| kinship.needs_tree());
+        let needs_traces = relations
+            .iter()
+            .any(|(it, _)| matches!(it.relation, Relation::Journey(Kinship::Trace)));
         let detail = match (needs_self_time, needs_tree) {
             (true, _) => JourneyDetail::Tree,
             (false, true) => JourneyDetail::Shape,
@@ -119,15 +123,20 @@ impl Planner<'_> {
                 let members = trees.iter().flat_map(|tree| &tree.members);
                 let members: Arc<RecordSet> =
                     Arc::new(members.map(|member| (member.record_id, member.time)).collect());
-                let traces = self.traces(relations, &members)?;
+                let traces =
+                    if needs_traces { self.traces(&members, None)? } else { Traces::default() };
                 for ((related, kinship), values) in relations.iter().zip(&mut values) {
                     let matches = self.matches(related, &members, plan.range)?;
+                    let groups = match &related.relation {
+                        Relation::TraceGroup(key) => Some(self.traces(&members, Some(key))?),
+                        _ => None,
+                    };
                     for tree in trees {
                         let results = self.in_journey(
                             tree,
                             related,
                             *kinship,
-                            (&matches, &traces),
+                            (&matches, groups.as_ref().unwrap_or(&traces)),
                             !plan.is_within_relation,
                         )?;
                         let seeds = tree.members.iter().filter(|member| member.is_seed);
@@ -213,25 +222,31 @@ impl Planner<'_> {
         Ok(matches)
     }
 
-    /// The traces of the members of some journeys, if a relation needs them.
-    fn traces(
-        &self,
-        relations: &[(&Related, Kinship)],
-        members: &Arc<RecordSet>,
-    ) -> Planned<Traces> {
-        let (mut traces, mut numbers) = (Traces::default(), HashMap::new());
-        if relations.iter().all(|(_, kinship)| *kinship != Kinship::Trace) {
-            return Ok(traces);
-        }
+    /// The traces of the members of some journeys. Each value of a key counts as a trace.
+    fn traces(&self, members: &Arc<RecordSet>, key: Option<&Expression>) -> Planned<Traces> {
+        let mut traces = Traces::default();
+        let mut numbers = HashMap::new();
         let mut plan = Plan::of_records(Predicate::Among(members.clone()), TimeRange::default());
-        let columns = vec![plan.record_id(), plan.read(TableColumn::Record(RecordColumn::TraceId))];
+        let mut columns =
+            vec![plan.record_id(), plan.read(TableColumn::Record(RecordColumn::TraceId))];
+        if let Some(key) = key {
+            plan.is_local = true;
+            columns.push(self.key(&mut plan, key)?.0);
+        }
+        let memory = self.memory.new_empty();
         self.scan(&plan, columns, &mut |batch| {
             for row in 0..batch.num_rows() {
                 let Scalar::Text(id) = Values::of(batch.column(1)).get(row) else { continue };
                 let record_id =
                     Values::of(batch.column(0)).integer(row).unwrap_or(0).unsigned_abs();
                 let next = numbers.len();
-                traces.insert(RecordId(record_id), *numbers.entry(id.into_owned()).or_insert(next));
+                let value = batch.columns().get(2).map(|values| Values::of(values).get(row));
+                let group = value.as_ref().and_then(Scalar::text).map(String::from);
+                let number = *numbers.entry((id.into_owned(), group)).or_insert(next);
+                if let Some(value) = value.filter(|_| number == next) {
+                    memory.try_grow(entry_bytes(&value))?;
+                }
+                traces.insert(RecordId(record_id), number);
             }
             Ok(true)
         })?;

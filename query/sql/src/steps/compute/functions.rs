@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use super::arguments::{Arguments, MadeBytes};
 use super::arithmetic::{calculate, of_number};
 use super::text_format::member;
-use super::{labels, text_functions};
+use super::{labels, template_functions, text_functions};
 use crate::error_group::ErrorText;
 use crate::limits::COMPUTED_BYTES_MAX;
 use crate::steps::tree::Function;
@@ -130,6 +130,14 @@ fn of_labels<'a>(
             texts.and_then(|(text, unit)| labels::convert(&text, &unit)).map(Scalar::double)
         }
         Function::Fits => texts.map(|(line, pattern)| Scalar::Bool(labels::fits(&line, &pattern))),
+        Function::TemplateCall => {
+            let values = Vec::from_iter(arguments.all(row).skip(1));
+            let result = first.text().and_then(|name| template_functions::call(&name, &values));
+            if let Some(Scalar::Text(text)) = &result {
+                made.add(text.len())?;
+            }
+            result
+        }
         Function::Labels => {
             let json = labels::object(&labels::merged(arguments.all(row)));
             made.add(json.len())?;

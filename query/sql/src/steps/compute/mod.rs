@@ -6,6 +6,7 @@ mod by_columns;
 mod calendar;
 mod column;
 mod compiled;
+mod decimal;
 mod fold;
 mod fold_function;
 mod functions;
@@ -15,6 +16,7 @@ mod operation;
 mod operation_function;
 mod packed_values;
 mod skips;
+mod template_functions;
 mod text_format;
 mod text_functions;
 
