@@ -39,6 +39,9 @@ TEMPLATES = [
     '{{if and .n (eq .user "ann" "Bob")}}1{{end}}{{or (eq .n "5") .verb}}',
     "{{or .user .verb}}:{{and .n .took}}{{if or .size .nowhere}}!{{end}}",
     '{{alignLeft 3 .user}}|{{alignRight 2 .verb}}|{{printf "%-3s|%4v" .user .n}}',
+    "{{div .n 2}} {{add .user 1}} {{subf .n 0.1}} {{mulf .n 1e4}} {{round .n 0}}",
+    '{{divf (duration .took) .n}} {{bytes .size | printf "%.1f"}}',
+    "{{substr 2 4 .took}}{{if mod 7 .n}}!{{end}}",
 ]
 PARSERS = {
     "json": ["json", "json", 'json user, verb, n, took, size, made="inner.list[1]"'],

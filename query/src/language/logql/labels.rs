@@ -336,6 +336,7 @@ fn details_of(error: &str) -> &'static str {
     match error {
         "JSONParserErr" => "the line is no valid JSON object",
         "LogfmtParserErr" => "the line has an invalid pair",
+        "TemplateFormatErr" => "a function of the template cannot compute with a value",
         _ => "a label is no number, duration or size",
     }
 }

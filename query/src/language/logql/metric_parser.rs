@@ -146,10 +146,10 @@ impl Parser<'_> {
                 }
                 Metric::LabelReplace(Box::new(inner), texts)
             }
-            "rate_counter" | "approx_topk" | "variants" => {
+            "approx_topk" => return self.vector_aggregation("topk"),
+            "rate_counter" | "variants" => {
                 self.is_certain = true;
-                let instead = if word == "approx_topk" { "topk is exact here" } else { "" };
-                return Err(unsupported(before.position(), &format!("`{word}`"), instead));
+                return Err(unsupported(before.position(), &format!("`{word}`"), ""));
             }
             _ => return Err(before.expected("a selector such as {app=\"web\"}, or a function")),
         };

@@ -5,8 +5,8 @@ use needle_storage::model::{TraceId, ValueKind};
 
 use super::labels::{JOURNEY_LABEL, LEVEL, LabelPlan, Layer, first_of, stream_fields};
 use super::stored_labels::StoredLabels;
-use super::template;
 use super::tree::{LabelChoice, LabelFilter, LabelSource, Stage};
+use super::{template, template_actions};
 use crate::language::error::{LanguageError, within_limit};
 use crate::language::fields;
 use crate::language::foreign::{
@@ -19,6 +19,9 @@ use crate::language::writing::{quoted_text, regex_text};
 
 /// The column with the number that `unwrap` has read.
 pub(super) const SAMPLE: &str = "unwrapped.value";
+
+/// The label that holds the result of a template while its error is tested.
+const RESULT_LABEL: &str = "__result__";
 
 /// Loki compares doubles. Below this limit, that is the same as comparing integers.
 const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
@@ -159,6 +162,7 @@ impl<'k> Pipeline<'k> {
             Stage::Filter(filter) => self.filter(filter, position)?,
             Stage::LineFormat(text) => {
                 let line = template::expression(text, &self.plan, self.keys).map_err(invalid)?;
+                let line = self.unless_failed(text, line, self.line());
                 self.set_line(&line);
             }
             Stage::Decolorize => {
@@ -258,6 +262,21 @@ impl<'k> Pipeline<'k> {
     fn set_line(&mut self, line: &str) {
         self.query.step(format!("set body = {line}"));
         (self.plan.is_formatted, self.uses_labels) = (true, true);
+    }
+
+    /// The result of a template, or the old value where it fails. Its error then replaces an
+    /// earlier one (`Process` in Loki's `pkg/logql/log/fmt.go`).
+    fn unless_failed(&mut self, template: &str, result: String, old: &str) -> String {
+        if !template_actions::may_fail(template) {
+            return result;
+        }
+        self.set(RESULT_LABEL, &result, false);
+        let result = self.value(RESULT_LABEL);
+        self.plan.layers.push(Layer::Drop(RESULT_LABEL.to_owned()));
+        let error = format!("if({result}:*, {}, 'TemplateFormatErr')", self.value(ERROR_LABEL));
+        self.set(ERROR_LABEL, &error, false);
+        self.uses_labels = true;
+        format!("coalesce({result}, {old})")
     }
 
     /// The first error of a line counts.
@@ -408,7 +427,9 @@ impl<'k> Pipeline<'k> {
             match source {
                 LabelSource::Template(text) => {
                     let seen = seen.get_or_insert_with(|| self.plan.clone());
-                    self.set(name, &template::expression(text, seen, self.keys)?, false);
+                    let value = template::expression(text, seen, self.keys)?;
+                    let value = self.unless_failed(text, value, &self.value(name));
+                    self.set(name, &value, false);
                 }
                 LabelSource::Renamed(old) if old.starts_with("__error") => {}
                 LabelSource::Renamed(old) => {

@@ -85,6 +85,9 @@ pub(super) fn label_uses<'q>(
                             [old, name].into_iter().for_each(|name| add(name, false));
                         }
                         tree::LabelSource::Template(text) => {
+                            if template_actions::may_fail(text) {
+                                add(name, false);
+                            }
                             template_actions::labels(text)
                                 .into_iter()
                                 .for_each(|name| add(name, false));
@@ -143,6 +146,7 @@ impl StoredLabels {
         // Any other stage may change the error.
         let mut filters = later.iter().map_while(|(_, stage)| match stage {
             Stage::Filter(filter) => Some(drops_errors(filter)),
+            Stage::LineFormat(text) if template_actions::may_fail(text) => None,
             Stage::Lines(..) | Stage::Unwrap(..) | Stage::LineFormat(_) => Some(false),
             _ => None,
         });

@@ -1,16 +1,19 @@
 //! Translates a template of Go's `text/template` into an expression. Its functions are those of
-//! "Template functions" in the manual of Loki.
+//! "Template functions" in the manual of Loki. The expression is null where the template fails.
 
 use super::labels::LabelPlan;
 use super::template_actions::next_action;
 use crate::language::error::within_limit;
 use crate::language::foreign::{
-    KnownKeys, Scanner, all_of, any_of, go_regex, negated, single_quoted,
+    KnownKeys, Scanner, all_of, any_of, go_regex, negated, number_text, single_quoted,
 };
 use crate::language::writing::regex_text;
 use crate::limits::FOREIGN_DEPTH_MAX;
 
 type Written<T> = Result<T, String>;
+
+/// Begins a call that is computed by the rules of Loki. Nothing else in a template can fail.
+const CALL: &str = "template_call(";
 
 /// The value of a part of an action.
 #[derive(Clone)]
@@ -18,8 +21,10 @@ enum Value {
     /// As it stands in the template.
     Literal(String),
     Number(String),
-    /// An expression that is never null.
+    /// An expression for a text.
     Text(String),
+    /// An expression that may be an integer or a double.
+    Computed(String),
     /// A term.
     Truth(String),
     /// One of the arguments of `and` or `or`, as a text and as a term.
@@ -35,13 +40,44 @@ impl Value {
         match self {
             Value::Literal(text) | Value::Number(text) => single_quoted(text),
             Value::Text(expression) | Value::Chosen(expression, _) => expression.clone(),
+            Value::Computed(expression) => format!("{CALL}'printf', '%v', {expression})"),
             Value::Truth(term) => format!("if({term}, 'true', 'false')"),
         }
+    }
+
+    /// Its expression with the type that it has in Go. A label is always a text.
+    fn typed(&self) -> String {
+        match self {
+            Value::Computed(expression) => expression.clone(),
+            Value::Number(number) => match (number.parse::<i64>(), number.parse::<f64>()) {
+                (Ok(integer), _) if integer.to_string() == *number => number.clone(),
+                (Err(_), Ok(double)) if double.is_finite() => number_text(double),
+                _ => format!("{CALL}'int', {})", self.text()),
+            },
+            Value::Truth(term) => format!("if({term}, 1, 0)"),
+            _ => format!("concat({})", self.text()),
+        }
+    }
+
+    fn is_computed(&self) -> bool {
+        matches!(self, Value::Computed(_))
+    }
+
+    /// Makes an expression that only tests this value null where the value fails.
+    fn guarding(&self, expression: String) -> String {
+        let own = self.typed();
+        if own.contains(CALL) { format!("if({own}:*, {expression}, null)") } else { expression }
+    }
+
+    /// The expression that has one value where this is true, and another where it is false.
+    fn choosing(&self, then: &str, otherwise: &str) -> String {
+        self.guarding(format!("if({}, {then}, {otherwise})", self.truth()))
     }
 
     fn truth(&self) -> String {
         match self {
             Value::Truth(term) | Value::Chosen(_, term) => term.clone(),
+            Value::Computed(expression) => expression.clone(),
             Value::Number(number) if number == "0" => "-*".to_owned(),
             other => format!("length({})", other.text()),
         }
@@ -91,7 +127,7 @@ impl<'t> Reader<'t, '_> {
             return Err(format!("the template has more than {FOREIGN_DEPTH_MAX} levels of `if`"));
         }
         action.keyword("if");
-        let condition = self.whole(&mut action)?.truth();
+        let condition = self.whole(&mut action)?;
         let (then, closing) = self.parts(depth)?;
         let mut closing = closing.ok_or("the template lacks `{{end}}`")?;
         let otherwise = match closing.keyword("else") {
@@ -102,7 +138,7 @@ impl<'t> Reader<'t, '_> {
             },
             false => "''".to_owned(),
         };
-        Ok(format!("if({condition}, {then}, {otherwise})"))
+        Ok(condition.choosing(&then, &otherwise))
     }
 
     fn whole(&self, action: &mut Scanner<'_>) -> Written<Value> {
@@ -159,6 +195,9 @@ impl<'t> Reader<'t, '_> {
 
     fn call(&self, name: &str, arguments: &[Value]) -> Written<Value> {
         use Value::{Literal, Number, Text};
+        if let Some(value) = computed(name, arguments) {
+            return Ok(value);
+        }
         let replace = |of: &Value, pattern: &str, by: &str| {
             format!("replace({}, {}, {by})", of.text(), regex_text(pattern))
         };
@@ -193,8 +232,12 @@ impl<'t> Reader<'t, '_> {
             ("trunc", [Number(count), of]) if count.parse::<u8>().is_ok() => {
                 replace(of, &format!("(?s)^(.{{{count}}}).*"), "'${1}'")
             }
+            ("default", [fallback, of]) if fallback.is_computed() || of.is_computed() => {
+                let value = of.choosing(&of.typed(), &fallback.typed());
+                return Ok(Value::Computed(fallback.guarding(value)));
+            }
             ("default", [fallback, of]) => {
-                format!("if({}, {}, {})", of.truth(), of.text(), fallback.text())
+                fallback.guarding(of.choosing(&of.text(), &fallback.text()))
             }
             ("or" | "and", [first @ .., last]) => return Ok(chosen(name == "or", first, last)),
             ("alignLeft" | "alignRight", [Number(width), of]) => {
@@ -203,17 +246,49 @@ impl<'t> Reader<'t, '_> {
                 aligned(&of.text(), width, name == "alignLeft")
             }
             ("printf", [Literal(format), values @ ..]) => printed(format, values)?,
-            _ => return test(name, arguments).map(Value::Truth),
+            _ => {
+                let truth = Value::Truth(test(name, arguments)?);
+                if !truth.text().contains(CALL) {
+                    return Ok(truth);
+                }
+                let text = arguments.iter().fold(truth.text(), |text, it| it.guarding(text));
+                return Ok(Value::Chosen(text, truth.truth()));
+            }
         }))
     }
 }
 
+/// The call of `substr` or of a function for numbers; none for another name or other arguments.
+fn computed(name: &str, arguments: &[Value]) -> Option<Value> {
+    let is_place = |it: &Value| matches!(it, Value::Number(it) if it.parse::<i64>().is_ok());
+    let is_valid = match (name, arguments) {
+        ("add" | "mul" | "min" | "max", [_, ..])
+        | ("addf" | "subf" | "mulf" | "divf" | "minf" | "maxf", [_, ..])
+        | ("sub" | "div" | "mod", [_, _])
+        | ("int" | "float64" | "ceil" | "floor", [_]) => true,
+        ("round", [_, places]) => is_place(places),
+        ("duration" | "duration_seconds" | "bytes", [of]) => of.is_text(),
+        ("substr", [start, end, of]) => is_place(start) && is_place(end) && of.is_text(),
+        _ => false,
+    };
+    is_valid.then(|| {
+        let arguments = Vec::from_iter(arguments.iter().map(Value::typed)).join(", ");
+        let call = format!("{CALL}'{name}', {arguments})");
+        if name == "substr" { Value::Text(call) } else { Value::Computed(call) }
+    })
+}
+
 /// `or` returns its first argument that is true, and `and` its first that is false, or the last.
 fn chosen(is_or: bool, first: &[Value], last: &Value) -> Value {
-    let text = first.iter().rfold(last.text(), |rest, value| match is_or {
-        true => format!("if({}, {}, {rest})", value.truth(), value.text()),
-        false => format!("if({}, {rest}, {})", value.truth(), value.text()),
+    let is_computed = first.iter().chain([last]).any(Value::is_computed);
+    let written = |value: &Value| if is_computed { value.typed() } else { value.text() };
+    let text = first.iter().rfold(written(last), |rest, value| match is_or {
+        true => value.choosing(&written(value), &rest),
+        false => value.choosing(&rest, &written(value)),
     });
+    if is_computed {
+        return Value::Computed(text);
+    }
     let truths = first.iter().chain([last]).map(Value::truth).collect();
     Value::Chosen(text, if is_or { any_of(truths) } else { all_of(truths) })
 }
@@ -253,15 +328,22 @@ fn aligned(text: &str, width: u8, is_left: bool) -> String {
     }
 }
 
-/// `printf` with the verbs `%s` and `%v`, which may have a width.
+/// `printf` with the verbs `%s` and `%v`, which may have a width, and with `%d` and `%.2f`.
 fn printed(format: &str, values: &[Value]) -> Written<String> {
-    const REFUSED: &str = "`printf` in a template is only supported with %s or %-9s for each value";
+    const REFUSED: &str = "`printf` in a template is only supported with %s or %-9s for each value, \
+                           or with %d or %.2f for a computed number";
     let texts = Vec::from_iter(format.split('%'));
     if texts.len() != values.len() + 1 {
         return Err(REFUSED.to_owned());
     }
     let mut parts = vec![single_quoted(texts[0])];
-    for (value, text) in values.iter().map(Value::text).zip(&texts[1..]) {
+    for (value, text) in values.iter().zip(&texts[1..]) {
+        if let Some((verb, behind)) = number_verb(text).filter(|_| value.is_computed()) {
+            parts.push(format!("{CALL}'printf', '{verb}', {})", value.typed()));
+            parts.push(single_quoted(behind));
+            continue;
+        }
+        let value = value.text();
         let (flags, behind) = text.split_once(['s', 'v']).ok_or(REFUSED)?;
         parts.push(match flags.trim_start_matches('-').parse() {
             _ if flags.is_empty() => value,
@@ -274,4 +356,17 @@ fn printed(format: &str, values: &[Value]) -> Written<String> {
         parts.push(single_quoted(behind));
     }
     Ok(format!("concat({})", parts.join(", ")))
+}
+
+/// The verb for a number at the start of what follows a `%`, and the text behind it.
+fn number_verb(text: &str) -> Option<(String, &str)> {
+    if let Some(behind) = text.strip_prefix('d') {
+        return Some(("%d".to_owned(), behind));
+    }
+    let (flags, behind) = text.split_once('f')?;
+    let places: u8 = match flags.trim_start_matches('0') {
+        "" => 6,
+        precision => precision.strip_prefix('.')?.parse().ok()?,
+    };
+    Some((format!("%.{places}f"), behind))
 }

@@ -2,6 +2,21 @@
 
 use crate::language::foreign::Scanner;
 
+/// The functions that fail for some values.
+const FALLIBLE: &str = "div mod addf subf mulf divf minf maxf float64 ceil floor round duration duration_seconds \
+     bytes substr";
+
+/// Whether a valid template may fail for a line.
+pub(super) fn may_fail(mut template: &str) -> bool {
+    while let Ok((_, Some(action))) = next_action(&mut template) {
+        let mut words = action.rest().split(|c: char| !c.is_alphanumeric() && !"_.".contains(c));
+        if words.any(|word| FALLIBLE.split(' ').any(|name| name == word)) {
+            return true;
+        }
+    }
+    false
+}
+
 /// The labels that a valid template reads.
 pub(super) fn labels(mut template: &str) -> Vec<&str> {
     let mut labels = Vec::new();
