@@ -30,7 +30,7 @@ pub use error::QueryError;
 pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{
     AttributeScope, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries, SampleTimes, SpanAttribute,
-    TempoSeries, TraceQl, attribute_condition,
+    TempoExemplar, TempoSeries, TraceQl, attribute_condition,
 };
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,

@@ -69,14 +69,17 @@ const QUESTIONS: [(&str, [(&str, &str); 2]); 10] = [
     (
         "a rate of spans",
         [
-            (TEMPO_METRICS, "{} | rate() by(resource.service.name)"),
+            (TEMPO_METRICS, "{} | rate() by(resource.service.name) with(exemplars=false)"),
             ("aggregate", "kind:span | count() by service every 1m"),
         ],
     ),
     (
         "a quantile of spans",
         [
-            (TEMPO_METRICS, "{kind=server} | quantile_over_time(duration, 0.9)"),
+            (
+                TEMPO_METRICS,
+                "{kind=server} | quantile_over_time(duration, 0.9) with(exemplars=false)",
+            ),
             ("aggregate", "kind:server | p90(duration) every 1m"),
         ],
     ),

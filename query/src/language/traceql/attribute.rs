@@ -163,6 +163,34 @@ impl SpanAttribute {
         format!("needle.shown.{}", self.name())
     }
 
+    /// Whether [`SpanAttribute::read`] finds it in a stored span.
+    pub(super) fn is_plain(&self) -> bool {
+        matches!(self.scope, AttributeScope::Any | AttributeScope::Span | AttributeScope::Resource)
+            || ["name", "duration", "status", "kind"].iter().any(|name| self.is(name))
+    }
+
+    /// The step that puts a value where [`SpanAttribute::read`] finds it.
+    pub(super) fn step_to_read(&self, value: &str) -> String {
+        let unit = if self.is_duration() { " / 1ns" } else { "" };
+        format!("set {} = {value}{unit}", name_text(&self.read_key()))
+    }
+
+    fn read_key(&self) -> String {
+        format!("needle.read.{}", self.name())
+    }
+
+    /// Its value in a span that a query has returned. A duration is in nanoseconds.
+    pub(super) fn read(&self, span: &Span) -> Option<Value> {
+        let key = self.read_key();
+        let value = match span.common.attributes.iter().find(|(other, _)| *other == key) {
+            Some((_, value)) => value.clone(),
+            None if self.is("name") => Value::String(span.name.clone()),
+            None if self.is("duration") => Value::Int(span.duration_ns),
+            None => self.of(span).filter(|_| self.is_plain())?,
+        };
+        (value != Value::Empty).then_some(value)
+    }
+
     /// Its value in a span, unless that depends on other spans.
     pub fn of(&self, span: &Span) -> Option<Value> {
         let find = |attributes: &Attributes| {

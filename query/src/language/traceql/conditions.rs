@@ -163,10 +163,14 @@ impl Conditions<'_> {
                 return Err(unsupported(at, what, "compare the value with a constant"));
             }
             Field::Attribute(attribute) => self.value_of(attribute, at)?,
-            Field::Aggregate(name, of) => {
+            Field::Aggregate(name, of, groups) => {
                 let of = of.as_ref().map(|of| self.number(of, None, at)).transpose()?;
                 let set = of_spans(set.unwrap_or(&Terms::new()));
-                format!("trace({set} | {name}({}))", of.unwrap_or_default())
+                let call = format!("{set} | {name}({})", of.unwrap_or_default());
+                match groups.as_slice() {
+                    [] => format!("trace({call})"),
+                    _ => format!("trace_group({}, {call})", self.group_key(groups, at)?),
+                }
             }
             Field::Binary(left, operator @ ("+" | "-" | "*" | "/" | "%" | "^"), right, _) => {
                 let (left, right) = (self.number(left, set, at)?, self.number(right, set, at)?);
@@ -178,6 +182,20 @@ impl Conditions<'_> {
             }
             condition => format!("if({}, true, false)", joined(&self.holds(condition, set)?)),
         })
+    }
+
+    /// One value that differs between the groups of some attributes.
+    fn group_key(self, groups: &[SpanAttribute], at: usize) -> Translated<String> {
+        let mut labels = Vec::new();
+        for (place, attribute) in groups.iter().enumerate() {
+            let value = self.value_of(attribute, at)?;
+            if attribute.scope == AttributeScope::Intrinsic && value.contains('|') {
+                let what = format!("an aggregate after `by({})`", attribute.name());
+                return Err(unsupported(at, &what, ""));
+            }
+            labels.push(format!("'by{place}', {value}"));
+        }
+        Ok(format!("labels({})", labels.join(", ")))
     }
 
     fn number(self, field: &Field, set: Option<&Terms>, at: usize) -> Translated<String> {

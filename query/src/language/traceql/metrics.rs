@@ -1,7 +1,7 @@
 //! Translates the function of a metrics query into an aggregation, and reads its table.
 
 use indexmap::IndexMap;
-use needle_storage::model::{Value, ValueKind};
+use needle_storage::model::{TraceId, UnixNanos, Value, ValueKind};
 
 use super::attribute::SpanAttribute;
 use super::conditions::{Conditions, joined};
@@ -12,8 +12,8 @@ use crate::language::foreign::{
 use crate::output::table::{Cell, Table};
 
 /// What Tempo calls the group of the spans without an attribute.
-const ABSENT: &str = "nil";
-const BUCKET: &str = "__bucket";
+pub(super) const ABSENT: &str = "nil";
+pub(super) const BUCKET: &str = "__bucket";
 
 /// The samples of some labels.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,9 +22,27 @@ pub struct TempoSeries {
     pub labels: Vec<(String, Value)>,
     /// Its values, each with its time.
     pub samples: Vec<(i64, f64)>,
+    /// Some of its spans, the earliest first.
+    pub exemplars: Vec<TempoExemplar>,
+}
+
+/// A span that counts in a series.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TempoExemplar {
+    /// Its trace.
+    pub trace_id: TraceId,
+    /// Its start.
+    pub time: UnixNanos,
+    /// Its height in the graph.
+    pub value: f64,
 }
 
 impl Metrics {
+    /// Whether its samples count spans.
+    pub(super) fn is_count(&self) -> bool {
+        matches!(self.function, Function::Rate | Function::Count | Function::Histogram(_))
+    }
+
     /// Adds its steps. `every` is the clause for buckets of `step_ns`.
     pub(super) fn write(
         &self,
@@ -103,9 +121,7 @@ impl Metrics {
                 all.add(labels, cell("time"), cell(column), times);
             }
         }
-        let is_count =
-            matches!(self.function, Function::Rate | Function::Count | Function::Histogram(_));
-        let mut all = all.finish((is_count && self.steps.is_empty()).then_some(times));
+        let mut all = all.finish((self.is_count() && self.steps.is_empty()).then_some(times));
         for series in all.iter_mut().filter(|series| series.labels.is_empty()) {
             let name = match &self.function {
                 Function::Rate => "rate".to_owned(),
@@ -183,10 +199,11 @@ impl Collected {
         times: SampleTimes,
     ) {
         let (Cell::Time(start), Some(value)) = (start, value.number()) else { return };
-        let series = self
-            .0
-            .entry(format!("{labels:?}"))
-            .or_insert(TempoSeries { labels, samples: Vec::new() });
+        let series = self.0.entry(format!("{labels:?}")).or_insert(TempoSeries {
+            labels,
+            samples: Vec::new(),
+            exemplars: Vec::new(),
+        });
         let time = start.saturating_add(times.step_ns - 1);
         match series.samples.last_mut().filter(|(last, _)| *last == time) {
             Some((_, sum)) => *sum += value,

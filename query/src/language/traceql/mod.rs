@@ -2,17 +2,18 @@
 
 mod attribute;
 mod conditions;
+mod exemplars;
 mod metrics;
 mod parser;
 #[cfg(test)]
 mod tests;
 mod tree;
 
-use needle_storage::model::{TraceId, Value, ValueKind};
+use needle_storage::model::{Span, TraceId, Value, ValueKind};
 
 pub use self::attribute::{AttributeScope, SpanAttribute};
 use self::conditions::{Conditions, Terms};
-pub use self::metrics::TempoSeries;
+pub use self::metrics::{TempoExemplar, TempoSeries};
 use self::parser::Parser;
 use self::tree::{Function, Metrics, Tree};
 use super::error::LanguageError;
@@ -117,8 +118,24 @@ impl TraceQl {
                     query.step(format!("set {} = {value}", name_text(&attribute.shown_key())));
                 }
             }
+            for attribute in &self.tree.groups {
+                let value = Conditions(keys).value_of(attribute, 0)?;
+                if !traces.is_empty() {
+                    query.step(attribute.step_to_read(&value));
+                }
+            }
             Ok(())
         })
+    }
+
+    /// The attributes of the set that has a span, such as `by(span.k)` with its value
+    /// (`GroupOperation` in Tempo's `pkg/traceql`).
+    pub fn group_of(&self, span: &Span) -> Vec<(String, Value)> {
+        let absent = || Value::String(metrics::ABSENT.to_owned());
+        let groups = self.tree.groups.iter();
+        groups
+            .map(|it| (format!("by({})", it.name()), it.read(span).unwrap_or_else(absent)))
+            .collect()
     }
 
     /// The query for the table of the values of an attribute, which [`TraceQl::values`] reads.
@@ -203,6 +220,47 @@ impl TraceQl {
             ) => metrics::comparison_series(table, (attribute, *values_max), keys, times),
             (Some(metrics), _) => metrics.series(table, keys, times),
             (None, _) => Vec::new(),
+        }
+    }
+
+    /// The number of exemplars that its hint asks for.
+    pub fn exemplars_hint(&self) -> Option<usize> {
+        self.tree.exemplars
+    }
+
+    /// The times of the samples that are to get exemplars, at most so many.
+    pub fn exemplar_times(&self, all: &[TempoSeries], wanted: usize) -> Vec<i64> {
+        let metrics = self.tree.metrics.as_ref().filter(|_| !self.is_comparison());
+        metrics.map(|metrics| metrics.exemplar_times(all, wanted)).unwrap_or_default()
+    }
+
+    /// The query for the spans that [`TraceQl::add_exemplars`] reads.
+    pub fn exemplar_spans(&self, keys: &KnownKeys) -> Result<Query, QueryError> {
+        self.query(keys, |query| {
+            let metrics = self.tree.metrics.iter();
+            for attribute in metrics.flat_map(|it| it.by.iter().chain(it.measured())) {
+                let value = Conditions(keys).value_of(attribute, 0)?;
+                if !attribute.is_plain() {
+                    let selected = Conditions(keys).selected(attribute, &self.tree.tests);
+                    query.step(attribute.step_to_read(&selected.unwrap_or(value)));
+                } else if attribute.places(keys).len() == 1 {
+                    query.stored(format!("{value}:*"));
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Makes at most so many exemplars of the spans of the step that ends at a time.
+    pub fn add_exemplars(
+        &self,
+        all: &mut [TempoSeries],
+        time_ns: i64,
+        spans: &[Span],
+        wanted: usize,
+    ) {
+        if let Some(metrics) = &self.tree.metrics {
+            metrics.add_exemplars(all, time_ns, spans, wanted);
         }
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct Parser<'a> {
     pub(super) is_certain: bool,
     shown: Vec<SpanAttribute>,
     tests: Vec<Test>,
+    /// The attributes that divide a trace into sets of spans at this place.
+    groups: Vec<SpanAttribute>,
     is_in_braces: bool,
 }
 
@@ -37,6 +39,7 @@ impl<'a> Parser<'a> {
             is_certain: false,
             shown: Vec::new(),
             tests: Vec::new(),
+            groups: Vec::new(),
             is_in_braces: false,
         }
     }
@@ -45,12 +48,12 @@ impl<'a> Parser<'a> {
         within_limit(self.scanner.rest())?;
         let spans = self.pipeline()?;
         let metrics = if self.scanner.has("|") { Some(self.metrics()?) } else { None };
-        if self.scanner.keyword("with") {
-            self.hints()?;
-        }
+        let exemplars = if self.scanner.keyword("with") { self.hints()? } else { None };
         self.scanner.expect_end()?;
-        let (shown, tests) = (std::mem::take(&mut self.shown), std::mem::take(&mut self.tests));
-        Ok(Tree { spans, shown, tests, metrics })
+        let shown = std::mem::take(&mut self.shown);
+        let tests = std::mem::take(&mut self.tests);
+        let groups = std::mem::take(&mut self.groups);
+        Ok(Tree { spans, shown, tests, metrics, groups, exemplars })
     }
 
     /// Reads `(a, b)`.
@@ -63,8 +66,9 @@ impl<'a> Parser<'a> {
         self.scanner.expect(")").map(|()| all)
     }
 
-    /// Answers are exact and the newest, so sampling and order change nothing.
-    fn hints(&mut self) -> Translated<()> {
+    /// Reads the hints, and returns the number of exemplars. Answers are exact and the newest, so
+    /// sampling and order change nothing.
+    fn hints(&mut self) -> Translated<Option<usize>> {
         let read = self.list(|it| {
             let (position, name) = (it.scanner.position(), it.scanner.name()?);
             it.scanner.expect("=")?;
@@ -73,10 +77,14 @@ impl<'a> Parser<'a> {
                     let instead = "in needle's language, write `weight sample_weight()`";
                     Err(unsupported(position, "`extrapolate`", instead))
                 }
-                _ => Ok(()),
+                ("exemplars", Field::Constant(Constant::Bool(false))) => Ok(Some(0)),
+                ("exemplars", Field::Constant(Constant::Number(count))) => {
+                    Ok(count.parse::<i64>().ok().map(|count| usize::try_from(count).unwrap_or(0)))
+                }
+                _ => Ok(None),
             }
         });
-        read.map(drop)
+        Ok(read?.into_iter().flatten().next())
     }
 
     fn pipeline(&mut self) -> Translated<Spans> {
@@ -94,10 +102,14 @@ impl<'a> Parser<'a> {
                 self.list(Parser::attribute)?;
             } else if self.scanner.keyword("coalesce") {
                 self.scanner.expect("(").and_then(|()| self.scanner.expect(")"))?;
-            } else if word == "by" {
+                self.groups.clear();
+            } else if self.scanner.keyword("by") {
                 self.is_certain = true;
-                let instead = "write `| count_over_time() by(...)`, or `select(...)`";
-                return Err(unsupported(ahead.position(), "`by()` on sets of spans", instead));
+                for attribute in self.list(Parser::attribute)? {
+                    if !self.groups.contains(&attribute) {
+                        self.groups.push(attribute);
+                    }
+                }
             } else {
                 let next = match AGGREGATES.contains(&word) || !ahead.quantity().is_empty() {
                     true => Spans::Having(self.field(1)?),
@@ -117,10 +129,21 @@ impl<'a> Parser<'a> {
             self.scanner.sign(if is_structural { &STRUCTURAL } else { OPERATORS[0] })
         {
             self.scanner.descend()?;
+            self.expect_one_set(operator)?;
             left = Spans::Operation(Box::new(left), operator, Box::new(read(self)?));
+            self.expect_one_set(operator)?;
         }
         self.scanner.return_to(depth);
         Ok(left)
+    }
+
+    /// Refuses an operator if a trace has several sets of spans here.
+    fn expect_one_set(&self, operator: &str) -> Translated<()> {
+        if self.groups.is_empty() {
+            return Ok(());
+        }
+        let what = format!("`{operator}` on the groups of `by()`");
+        Err(unsupported(self.scanner.position(), &what, "join them with `| coalesce()` first"))
     }
 
     fn spans(&mut self) -> Translated<Spans> {
@@ -188,7 +211,7 @@ impl<'a> Parser<'a> {
             self.is_in_braces = true;
             let of = (name != "count").then(|| self.field(2).map(Box::new)).transpose()?;
             self.is_in_braces = false;
-            self.scanner.expect(")").map(|()| Field::Aggregate(name, of))
+            self.scanner.expect(")").map(|()| Field::Aggregate(name, of, self.groups.clone()))
         } else if self.is_in_braces {
             self.attribute().map(Field::Attribute)
         } else {

@@ -23,8 +23,8 @@ pub(super) enum Field {
     /// With the position of its operator.
     Binary(Box<Field>, &'static str, Box<Field>, usize),
     /// `count()` without a field, `avg(duration)` and the like. Only a filter on a whole set of
-    /// spans has them.
-    Aggregate(&'static str, Option<Box<Field>>),
+    /// spans has them. The attributes are those by which the trace is divided into sets.
+    Aggregate(&'static str, Option<Box<Field>>, Vec<SpanAttribute>),
 }
 
 /// An attribute that is compared with a constant.
@@ -87,4 +87,8 @@ pub(super) struct Tree {
     pub(super) shown: Vec<SpanAttribute>,
     pub(super) tests: Vec<Test>,
     pub(super) metrics: Option<Metrics>,
+    /// The attributes of each `by()` after the last `coalesce()`.
+    pub(super) groups: Vec<SpanAttribute>,
+    /// The number of exemplars that a hint asks for.
+    pub(super) exemplars: Option<usize>,
 }

@@ -35,7 +35,7 @@ pub(in crate::api) struct Call {
     pub(in crate::api) engine: QueryEngine,
     /// It ends a page shortly before the timeout.
     search_engine: QueryEngine,
-    pub(super) timeout: Duration,
+    pub(in crate::api) timeout: Duration,
     /// Those of the path, of the query string and of a form.
     parameters: Vec<(String, String)>,
 }

@@ -1,11 +1,15 @@
 //! Answers the metrics queries of TraceQL.
 
 use std::sync::Arc;
+use std::time::Instant;
 
-use needle_query::{AttributeScope, QueryError, SampleTimes, Scope, SpanAttribute, TempoSeries};
+use needle_query::{
+    AttributeScope, QueryError, SampleTimes, Scope, SpanAttribute, TempoExemplar, TempoSeries,
+};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
+use super::exemplars::ExemplarSearch;
 use super::{jobs, key_value, parsed, tags};
 use crate::api::foreign::{Answer, Call, range_of, reasons};
 use crate::api::v1::response;
@@ -14,11 +18,12 @@ use crate::error::ApiError;
 /// The intrinsics that `compare()` counts beside the attributes of spans and resources.
 const COMPARED: [&str; 4] = ["name", "status", "statusMessage", "kind"];
 
-/// The series, and why they are partial.
+/// The series, and why they are partial. Only a graph, which has several samples, has exemplars.
 async fn series(
     call: &Call,
     times: SampleTimes,
 ) -> Result<(Vec<TempoSeries>, Vec<String>), ApiError> {
+    let started = Instant::now();
     let (query, keys) =
         (Arc::new(parsed(call).await?), Arc::new(call.keys(range_of(times, 0)).await?));
     let mut attributes = vec![None];
@@ -48,6 +53,10 @@ async fn series(
             }
         }
     }
+    if times.count > 1 {
+        let search = ExemplarSearch { call, query, keys, step_ns: times.step_ns };
+        search.run(&mut all, started.elapsed()).await?;
+    }
     warnings.dedup();
     Ok((all, warnings))
 }
@@ -69,7 +78,7 @@ struct RangeAnswer {
 struct Series {
     labels: Value,
     samples: Vec<Sample>,
-    exemplars: [Value; 0],
+    exemplars: Vec<Value>,
 }
 
 #[derive(Serialize)]
@@ -84,10 +93,22 @@ fn as_text<S: Serializer>(number: &i64, out: S) -> Result<S::Ok, S::Error> {
     out.collect_str(number)
 }
 
+/// Describes an exemplar. Of its labels, Grafana reads only `trace:id` (`transformExemplarToFrame`
+/// in its `pkg/tsdb/tempo`).
+fn exemplar(exemplar: &TempoExemplar) -> Value {
+    json!({
+        "labels": [{"key": "trace:id", "value": {"stringValue": exemplar.trace_id.to_string()}}],
+        "value": exemplar.value,
+        // A step includes its end, so a time that is rounded up stays in it.
+        "timestampMs": exemplar.time.0.div_ceil(1_000_000).to_string(),
+    })
+}
+
 fn with_samples(series: TempoSeries) -> Series {
     let sample = |(time_ns, value)| Sample { timestamp_ms: time_ns / 1_000_000, value };
     let labels = labels(&series);
-    Series { labels, samples: series.samples.into_iter().map(sample).collect(), exemplars: [] }
+    let exemplars = series.exemplars.iter().map(exemplar).collect();
+    Series { labels, samples: series.samples.into_iter().map(sample).collect(), exemplars }
 }
 
 pub(super) async fn range(call: Call) -> Answer {

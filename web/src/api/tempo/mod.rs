@@ -1,6 +1,7 @@
 //! Implements the query API of Tempo ("Tempo HTTP API" in its manual). Its JSON is that of protobuf
 //! (grafana/tempo, `pkg/tempopb/tempo.proto`), and Grafana refuses a field that is not there.
 
+mod exemplars;
 mod metrics;
 mod search;
 mod span_sets;

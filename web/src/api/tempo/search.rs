@@ -10,7 +10,7 @@ use needle_query::{AttributeScope, SpanAttribute, TraceView};
 use serde_json::{Value as Json, json};
 
 use super::range;
-use super::span_sets::{Matches, SpanSets};
+use super::span_sets::{Matches, SpanSet, SpanSets};
 use super::{jobs, key_value, parsed};
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
@@ -53,12 +53,14 @@ pub(super) async fn search(call: Call) -> Answer {
 struct Found {
     start_ns: u64,
     summary: Json,
-    matched: usize,
-    spans: Vec<(Json, Vec<(String, Value)>)>,
+    sets: Vec<SpanSet<ShownSpan>>,
 }
 
+/// A span of the answer, and the values of its attributes.
+type ShownSpan = (Json, Vec<(String, Value)>);
+
 impl Found {
-    fn of(view: &TraceView, (matched, spans): Matches, shown: &[SpanAttribute]) -> Found {
+    fn of(view: &TraceView, matches: Matches, shown: &[SpanAttribute]) -> Found {
         let sent = || view.sent.iter().map(|(place, _)| &view.spans[*place]);
         let start_ns = sent().map(|span| span.common.time.0).min().unwrap_or(0);
         let end_ns = sent().map(|span| span.end().0).max().unwrap_or(0);
@@ -82,7 +84,7 @@ impl Found {
             "serviceStats": BTreeMap::from_iter(stats),
         });
         let numbers = nested_sets(view);
-        let spans = spans.iter().map(|span| {
+        let show = |span: &Span| {
             let own = json!({
                 "spanID": span.common.span_id.map(|id| id.to_string()),
                 "name": span.name,
@@ -90,8 +92,13 @@ impl Found {
                 "durationNanos": span.duration_ns.max(0).to_string(),
             });
             (own, values_of(span, shown, span.common.span_id.and_then(|id| numbers.get(&id))))
+        };
+        let sets = matches.into_values().map(|SpanSet { group, matched, spans }| SpanSet {
+            group,
+            matched,
+            spans: spans.iter().map(show).collect(),
         });
-        Found { start_ns, summary, matched, spans: spans.collect() }
+        Found { start_ns, summary, sets: sets.collect() }
     }
 }
 
@@ -141,7 +148,9 @@ fn values_of(
 /// Grafana makes one column of a key, so a key with values of several types has texts.
 fn described(found: Vec<Found>) -> Vec<Json> {
     let mut types = HashMap::new();
-    for (key, value) in found.iter().flat_map(|trace| &trace.spans).flat_map(|(_, values)| values) {
+    let sets = || found.iter().flat_map(|trace| &trace.sets);
+    let of_spans = sets().flat_map(|set| &set.spans).flat_map(|(_, values)| values);
+    for (key, value) in of_spans.chain(sets().flat_map(|set| &set.group)) {
         let known = types.entry(key.clone()).or_insert(Some(discriminant(value)));
         *known = known.filter(|known| *known == discriminant(value));
     }
@@ -149,13 +158,21 @@ fn described(found: Vec<Found>) -> Vec<Json> {
         Some(_) => key_value(key, value),
         None => key_value(key, &Value::String(value.text())),
     };
-    let describe = |Found { mut summary, matched, spans, .. }| {
+    let describe_set = |SpanSet { group, matched, spans }: SpanSet<ShownSpan>| {
         let spans = spans.into_iter().map(|(mut span, values): (Json, Vec<_>)| {
             span["attributes"] = values.iter().map(pair).collect();
             span
         });
-        summary["spanSet"] = json!({"spans": Vec::from_iter(spans), "matched": matched});
-        summary["spanSets"] = json!([summary["spanSet"]]);
+        let mut set = json!({"spans": Vec::from_iter(spans), "matched": matched});
+        if !group.is_empty() {
+            set["attributes"] = group.iter().map(pair).collect();
+        }
+        set
+    };
+    let describe = |Found { mut summary, sets, .. }| {
+        let sets: Json = sets.into_iter().map(describe_set).collect();
+        summary["spanSet"] = sets[0].clone();
+        summary["spanSets"] = sets;
         summary
     };
     found.into_iter().map(describe).collect()

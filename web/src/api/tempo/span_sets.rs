@@ -4,10 +4,10 @@
 //! `tempodb/encoding`). Here, the traces with a match in the range come first. If these are too
 //! few, the traces that were running at its end or start follow.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use needle_query::model::{Record, Span, TraceId, UnixNanos};
+use needle_query::model::{Record, Span, TraceId, UnixNanos, Value};
 use needle_query::{KnownKeys, Order, Query, TraceQl};
 
 use super::range;
@@ -20,8 +20,18 @@ const PAGE_SPANS: usize = 10_000;
 /// A running span counts if it began at most so long ago.
 const RUNNING_MAX_NS: i64 = 3_600_000_000_000;
 
-/// The number of the matching spans of a trace, and the first of them.
-pub(super) type Matches = (usize, Vec<Span>);
+/// The sets of a trace, by the texts of their groups. Without `by()` it has one.
+pub(super) type Matches = BTreeMap<Vec<String>, SpanSet<Span>>;
+
+/// The matching spans of one group in a trace.
+pub(super) struct SpanSet<S> {
+    /// The name and the value of each `by()`.
+    pub(super) group: Vec<(String, Value)>,
+    /// The number of the spans.
+    pub(super) matched: usize,
+    /// The first of them.
+    pub(super) spans: Vec<S>,
+}
 
 /// The traces of a search so far.
 pub(super) struct SpanSets<'c> {
@@ -94,11 +104,18 @@ impl<'c> SpanSets<'c> {
                     if !seen.insert((id, span.common.span_id, span.kind.0, span.common.time)) {
                         continue;
                     }
-                    let (count, spans) = matches.entry(id).or_default();
-                    *count += 1;
-                    if spans.len() < self.spans_per_set && self.room > 0 {
+                    let group = self.query.0.group_of(&span);
+                    let key = Vec::from_iter(group.iter().map(|(_, value)| value.text()));
+                    let sets = matches.entry(id).or_default();
+                    if self.room == 0 && !sets.is_empty() && !sets.contains_key(&key) {
+                        continue;
+                    }
+                    let empty = SpanSet { group, matched: 0, spans: Vec::new() };
+                    let set = sets.entry(key).or_insert(empty);
+                    set.matched += 1;
+                    if set.spans.len() < self.spans_per_set && self.room > 0 {
                         self.room -= 1;
-                        spans.push(*span);
+                        set.spans.push(*span);
                     }
                 }
                 PAGE_SPANS
