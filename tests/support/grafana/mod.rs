@@ -69,6 +69,8 @@ fn answered(url: &str, kind: &str, query: &str) -> String {
         "instant" => (of("/loki/api/v1/query", "query", &[("time", "@11")]), samples),
         "spans" => (of("/tempo/api/search", "q", &all), spans),
         "series" => (of("/tempo/api/metrics/query_range", "q", &steps), series),
+        "sets" => (of("/tempo/api/search", "q", &all), sets),
+        "exemplars" => (of("/tempo/api/metrics/query_range", "q", &steps), exemplars),
         "traces" => (ask(url, &format!("/jaeger/api/traces?start=1&{query}")), traces),
         "get" => (ask(url, query), |json| vec![json.to_string()]),
         _ => panic!("{kind} is no kind of question"),
@@ -137,14 +139,37 @@ fn spans(json: &Value) -> Vec<String> {
     vec![sorted(spans.map(|span| text(&span["spanID"]).replace('0', ""))).join(" ")]
 }
 
-fn series(json: &Value) -> Vec<String> {
+/// The text of a list of keys and values, as OTLP has them.
+fn pairs(pairs: &Value) -> String {
     let value = |pair: &Value| pair["value"].as_object().unwrap().values().next().cloned().unwrap();
+    let pairs = pairs.as_array().into_iter().flatten();
+    labels(&pairs.map(|pair| (text(&pair["key"]), value(pair))).collect())
+}
+
+fn sets(json: &Value) -> Vec<String> {
+    sorted(all(&json["traces"]).flat_map(|trace| all(&trace["spanSets"])).map(|set| {
+        let ids = sorted(all(&set["spans"]).map(|span| text(&span["spanID"]).replace('0', "")));
+        assert_eq!(set["matched"], ids.len());
+        format!("{} {}", pairs(&set["attributes"]), ids.join(" "))
+    }))
+}
+
+fn exemplars(json: &Value) -> Vec<String> {
+    let exemplar = |it: &Value| {
+        let trace = text(&it["labels"][0]["value"]["stringValue"]);
+        format!(" {}@{}={}", &trace[..1], second(&it["timestampMs"], 1_000), rounded(&it["value"]))
+    };
     sorted(all(&json["series"]).map(|series| {
-        let own = all(&series["labels"]).map(|pair| (text(&pair["key"]), value(pair)));
+        pairs(&series["labels"]) + &String::from_iter(all(&series["exemplars"]).map(exemplar))
+    }))
+}
+
+fn series(json: &Value) -> Vec<String> {
+    sorted(all(&json["series"]).map(|series| {
         let sample = |it: &Value| {
             format!(" {}={}", second(&it["timestampMs"], 1_000), rounded(&it["value"]))
         };
-        labels(&own.collect()) + &String::from_iter(all(&series["samples"]).map(sample))
+        pairs(&series["labels"]) + &String::from_iter(all(&series["samples"]).map(sample))
     }))
 }
 
