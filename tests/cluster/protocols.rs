@@ -72,6 +72,23 @@ fn each_message_of_kafka_is_stored_once_while_ingest_nodes_come_and_go() {
 }
 
 #[test]
+fn a_node_that_has_lost_its_session_at_kafka_joins_and_commits_again() {
+    let cluster = Cluster::on_files();
+    let kafka = Kafka::start(1, 2);
+    let frozen = kafka_node(&cluster, &kafka);
+    poll("its share", || (kafka_partitions(&frozen) == 2).then_some(()));
+    frozen.process.signal(rustix::process::Signal::STOP);
+    let _other = kafka_node(&cluster, &kafka);
+    kafka.produce(0..20);
+    kafka.assert_committed(20);
+    frozen.process.signal(rustix::process::Signal::CONT);
+    poll("a new share", || (kafka_partitions(&frozen) == 1).then_some(()));
+    kafka.produce(20..40);
+    kafka.assert_committed(40);
+    assert_each_is_stored_once(&cluster.node("query").url(), 0..40);
+}
+
+#[test]
 fn a_node_reads_the_partitions_of_kafka_that_another_program_gets() {
     let cluster = Cluster::on_files();
     let query = cluster.node("query,index");

@@ -1,10 +1,13 @@
 //! Runs the mock cluster of librdkafka, with a producer.
 
 use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
+use std::{io, thread};
 
+use parking_lot::Mutex;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
@@ -99,6 +102,55 @@ impl Kafka {
             let sum: i64 = found.elements().iter().filter_map(|it| it.offset().to_raw()).sum();
             (sum == count).then_some(())
         });
+    }
+}
+
+/// Passes each request to one of several clusters of a single broker, and keeps the connections of
+/// its clients. So a topic can be made again, for which `rdkafka` has no call.
+pub struct Switch {
+    pub address: SocketAddr,
+    broker: Arc<Mutex<SocketAddr>>,
+}
+
+impl Switch {
+    pub fn before(kafka: &Kafka) -> Switch {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let broker = Arc::new(Mutex::new(kafka.mock.bootstrap_servers().parse().unwrap()));
+        let switch = Switch { address: listener.local_addr().unwrap(), broker: broker.clone() };
+        thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                let broker = broker.clone();
+                thread::spawn(move || relay(client, &broker));
+            }
+        });
+        switch
+    }
+
+    pub fn turn_to(&self, kafka: &Kafka) {
+        *self.broker.lock() = kafka.mock.bootstrap_servers().parse().unwrap();
+    }
+}
+
+fn relay(mut client: TcpStream, broker: &Mutex<SocketAddr>) -> io::Result<()> {
+    let receive = |from: &mut TcpStream| {
+        let mut length = [0; 4];
+        from.read_exact(&mut length)?;
+        let mut frame = length.to_vec();
+        from.take(u32::from_be_bytes(length).into()).read_to_end(&mut frame).map(|_| frame)
+    };
+    let named =
+        |address: SocketAddr| [&b"127.0.0.1\0\0"[..], &address.port().to_be_bytes()].concat();
+    let own = named(client.local_addr()?);
+    loop {
+        let request = receive(&mut client)?;
+        let address = *broker.lock();
+        let mut link = TcpStream::connect(address)?;
+        link.write_all(&request)?;
+        let mut response = receive(&mut link)?;
+        while let Some(at) = memchr::memmem::find(&response, &named(address)) {
+            response[at..at + own.len()].copy_from_slice(&own);
+        }
+        client.write_all(&response)?;
     }
 }
 

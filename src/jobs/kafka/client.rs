@@ -24,6 +24,9 @@ pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A thread looks so often whether it has to stop.
 pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// The id of a topic that the client has not seen yet.
+const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
+
 /// What a client is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -31,7 +34,7 @@ pub(super) enum Purpose {
     Control,
     /// It fetches all partitions of this node.
     Fetch,
-    /// It fetches a few messages of one partition at a time.
+    /// It fetches a few messages.
     Probe,
 }
 
@@ -48,6 +51,14 @@ pub(super) enum Event {
 /// The partitions of some topics, each with the broker that leads it, if one does.
 pub(super) type Leaders = BTreeMap<PartitionId, Option<i32>>;
 
+/// What the brokers say about some topics.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) leaders: Leaders,
+    /// The topics that may exist, but for which the brokers answer with an error.
+    pub(super) withheld: BTreeSet<String>,
+}
+
 /// Receives the callbacks of a client during its polls.
 pub(super) struct Callbacks {
     job: Arc<KafkaJob>,
@@ -55,8 +66,12 @@ pub(super) struct Callbacks {
     pub(super) assignment: Mutex<Option<BTreeSet<PartitionId>>>,
     /// Whether the brokers have denied the use of the group.
     pub(super) is_denied: AtomicBool,
+    /// Whether this node is between an assignment and the next rebalance.
+    pub(super) is_member: AtomicBool,
     /// Whether a connection has failed, until the reader resets it.
     pub(super) was_disconnected: AtomicBool,
+    /// Whether a topic was deleted and made again.
+    pub(super) has_remade_topic: AtomicBool,
     damage: Mutex<Option<String>>,
 }
 
@@ -65,7 +80,14 @@ impl ClientContext for Callbacks {
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         match (facility, level) {
-            // The client sends these only with the property `debug`.
+            // librdkafka reads a new topic at the offsets of the old one, and shows that only with
+            // this line (`rd_kafka_topic_metadata_update`).
+            ("METADATA", _)
+                if text.contains(" changed id from ") && !text.contains(NO_TOPIC_ID) =>
+            {
+                self.has_remade_topic.store(true, Ordering::Relaxed);
+            }
+            (_, RDKafkaLogLevel::Debug) if self.job.settings.client.get("debug").is_none() => {}
             (_, RDKafkaLogLevel::Debug) => tracing::info!("Kafka: {facility} {text}"),
             ("FAIL", _) => self.was_disconnected.store(true, Ordering::Relaxed),
             ("COMMITFAIL", _) | (_, RDKafkaLogLevel::Info | RDKafkaLogLevel::Notice) => {
@@ -119,7 +141,9 @@ impl ConsumerContext for Callbacks {
         event: RDKafkaRespErr,
         partitions: &mut TopicPartitionList,
     ) {
-        let answered = if event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS {
+        let is_assigned = event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+        self.is_member.store(is_assigned, Ordering::Relaxed);
+        let answered = if is_assigned {
             *self.assignment.lock() = Some(entries(partitions).into_keys().collect());
             consumer.assign(&TopicPartitionList::new())
         } else {
@@ -134,7 +158,10 @@ pub(super) struct Client(BaseConsumer<Callbacks>);
 impl Client {
     pub(super) fn new(job: &Arc<KafkaJob>, purpose: Purpose) -> Result<Client, String> {
         let mut config = job.settings.client.clone();
-        if purpose == Purpose::Probe {
+        if purpose == Purpose::Fetch {
+            let subjects = format!("metadata,{}", config.get("debug").unwrap_or_default());
+            config.set("debug", subjects.trim_end_matches(','));
+        } else if purpose == Purpose::Probe {
             config.set("enable.partition.eof", "true").set("queued.min.messages", "1");
             config.set("fetch.min.bytes", "1").set("fetch.wait.max.ms", "10");
             config.set("fetch.error.backoff.ms", "10");
@@ -143,7 +170,9 @@ impl Client {
             job: job.clone(),
             assignment: Mutex::default(),
             is_denied: AtomicBool::default(),
+            is_member: AtomicBool::default(),
             was_disconnected: AtomicBool::default(),
+            has_remade_topic: AtomicBool::default(),
             damage: Mutex::default(),
         };
         config.create_with_context(callbacks).map(Client).map_err(|error| error.to_string())
@@ -165,19 +194,30 @@ impl Client {
         }
     }
 
-    /// Lists the partitions of a topic, or of all topics. A topic that does not exist has none.
-    pub(super) fn leaders(&self, topic: Option<&str>) -> Result<Leaders, String> {
-        let found = self.0.fetch_metadata(topic, REQUEST_TIMEOUT);
-        let found = found.map_err(|error| format!("cannot reach the brokers: {error}"))?;
-        let mut leaders = Leaders::new();
-        for topic in found.topics() {
-            for partition in topic.partitions() {
-                let id = PartitionId { topic: topic.name().to_owned(), partition: partition.id() };
-                let mut brokers = found.brokers().iter().map(|broker| broker.id());
-                leaders.insert(id, brokers.find(|broker| *broker == partition.leader()));
+    /// Lists the partitions of topics. None stands for all topics.
+    pub(super) fn list<'t>(
+        &self,
+        topics: impl IntoIterator<Item = Option<&'t str>>,
+    ) -> Result<Listing, String> {
+        const UNKNOWN: RDKafkaRespErr = RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        let mut listing = Listing::default();
+        for topic in topics {
+            let found = self.0.fetch_metadata(topic, REQUEST_TIMEOUT).map_err(|error| {
+                format!("no broker answers ({error}): check --kafka, --kafka-tls and --kafka-sasl")
+            })?;
+            for topic in found.topics() {
+                let name = topic.name();
+                if topic.error().is_some_and(|error| error != UNKNOWN) {
+                    listing.withheld.insert(name.to_owned());
+                }
+                for partition in topic.partitions() {
+                    let id = PartitionId { topic: name.to_owned(), partition: partition.id() };
+                    let mut brokers = found.brokers().iter().map(|broker| broker.id());
+                    listing.leaders.insert(id, brokers.find(|it| *it == partition.leader()));
+                }
             }
         }
-        Ok(leaders)
+        Ok(listing)
     }
 
     /// Asks for the bounds of partitions. It fails if one of their leaders does not answer.

@@ -95,7 +95,8 @@ impl Topics {
 impl KafkaSettings {
     /// Checks the settings and reads the files that they name. None if this node reads no topics.
     pub(crate) fn of(settings: &Settings) -> Result<Option<KafkaSettings>, ConfigError> {
-        match (settings.kafka.is_empty(), settings.kafka_topics.is_empty()) {
+        let has_no_topic = settings.kafka_topics.iter().all(|topic| topic.trim().is_empty());
+        match (settings.kafka.is_empty(), has_no_topic) {
             (true, true) => Ok(None),
             (false, false) if !settings.roles().ingest => Ok(None),
             (false, false) => KafkaSettings::read(settings).map(Some).map_err(ConfigError),
@@ -127,6 +128,11 @@ impl KafkaSettings {
         let transport = if has_tls { "ssl" } else { "plaintext" };
         client.set("security.protocol", format!("{sasl}{transport}"));
         client.extend(properties);
+        // librdkafka refuses a lower limit than that of producers (`rd_kafka_conf_finalize`).
+        let fetched: Option<u32> = client.get("fetch.max.bytes").and_then(|it| it.parse().ok());
+        if let Some(bytes @ ..1_000_000) = fetched {
+            client.set("message.max.bytes", bytes.to_string());
+        }
         trust_the_system(&mut client);
         check(&client)?;
         let topics = settings.kafka_topics.iter().map(|it| it.trim()).filter(|it| !it.is_empty());
@@ -150,6 +156,9 @@ fn properties(settings: &Settings) -> Result<BTreeMap<String, String>, String> {
         // librdkafka also takes the properties of topics with this prefix.
         let advice = match name.trim_start_matches("topic.") {
             "bootstrap.servers" | "metadata.broker.list" => "use --kafka",
+            "sasl.mechanism" | "sasl.mechanisms" if value == "GSSAPI" => {
+                "Kerberos is not supported"
+            }
             "group.id" if value.is_empty() => "give it a value",
             name if !FIXED.iter().any(|it| it.0 == name && it.1 != value) => continue,
             "auto.offset.reset" => "use --kafka-start",

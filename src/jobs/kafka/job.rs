@@ -42,7 +42,7 @@ needle_storage::metrics! {
 }
 
 /// What the planner tells the reader.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Plan {
     /// The partitions that this node reads.
     pub(super) partitions: BTreeSet<PartitionId>,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use super::client::{Client, Leaders, POLL_TIMEOUT, REQUEST_TIMEOUT};
+use super::client::{Client, Listing, POLL_TIMEOUT, REQUEST_TIMEOUT};
 use super::config::Topics;
 use super::job::{Bounds, KafkaJob, Plan};
 use super::offsets::{Checkpoint, Offsets, PartitionId};
@@ -25,8 +25,8 @@ const REBALANCE_TIME: Duration = Duration::from_secs(15);
 pub(super) struct Planner {
     job: Arc<KafkaJob>,
     client: Arc<Client>,
-    leaders: Leaders,
-    /// When `leaders` was listed. None if it is incomplete or out of date.
+    listing: Listing,
+    /// When `listing` was made. None if it is incomplete or out of date.
     listed: Option<Instant>,
     subscribed: BTreeSet<String>,
     share: Share,
@@ -39,7 +39,7 @@ impl Planner {
         Planner {
             job,
             client,
-            leaders: Leaders::new(),
+            listing: Listing::default(),
             listed: None,
             subscribed: BTreeSet::new(),
             share: Share::default(),
@@ -71,6 +71,7 @@ impl Planner {
     fn plan(&mut self) {
         if let Err(error) = self.list() {
             self.job.metrics.lag.clear();
+            Arc::make_mut(&mut self.job.plan.lock()).bounds.clear();
             return self.job.fail("brokers", &error);
         }
         let bounds = self.bounds();
@@ -83,7 +84,7 @@ impl Planner {
             Some((bounds.end - bounds.start.max(*self.stored.get(id)?)).max(0))
         };
         let lags = BTreeMap::from_iter(bounds.keys().filter_map(|id| Some((id, lag(id)?))));
-        let known = self.leaders.keys().filter(|id| self.stored.contains_key(id));
+        let known = self.listing.leaders.keys().filter(|id| self.stored.contains_key(id));
         let mut partitions = BTreeSet::from_iter(known.cloned());
         if let Some(session) = self.job.settings.session {
             self.adopt(&lags, session);
@@ -106,17 +107,11 @@ impl Planner {
             return Ok(());
         }
         let wanted = &self.job.settings.topics;
-        let mut leaders = Leaders::new();
-        if wanted.iter().any(Topics::is_pattern) {
-            leaders = self.client.leaders(None)?;
-            leaders.retain(|id, _| wanted.iter().any(|it| it.matches(&id.topic)));
-        } else {
-            for topic in wanted {
-                leaders.extend(self.client.leaders(Some(&topic.text))?);
-            }
-        }
-        let found = BTreeSet::from_iter(leaders.keys().map(|id| id.topic.clone()));
-        self.leaders = leaders;
+        let patterns = wanted.iter().any(Topics::is_pattern).then_some(None);
+        let names = wanted.iter().filter(|it| !it.is_pattern()).map(|it| Some(it.text.as_str()));
+        self.listing = self.client.list(names.chain(patterns))?;
+        self.listing.leaders.retain(|id, _| wanted.iter().any(|it| it.matches(&id.topic)));
+        let found = BTreeSet::from_iter(self.listing.leaders.keys().map(|id| id.topic.clone()));
         self.listed = Some(Instant::now());
         for missing in wanted.iter().filter(|it| !found.iter().any(|topic| it.matches(topic))) {
             let text = &missing.text;
@@ -139,7 +134,7 @@ impl Planner {
     /// Asks each leader for its bounds, so that one that is down hides no others.
     fn bounds(&mut self) -> Bounds {
         let mut by_leader: BTreeMap<_, Vec<&PartitionId>> = BTreeMap::new();
-        for (id, leader) in &self.leaders {
+        for (id, leader) in &self.listing.leaders {
             by_leader.entry(*leader).or_default().push(id);
         }
         let mut bounds = Bounds::new();
@@ -184,8 +179,10 @@ impl Planner {
                 }
             }
             for entry in &settings.topics {
-                let mut partitions = self.leaders.keys().filter(|id| entry.matches(&id.topic));
-                if partitions.all(|id| offsets.get(id).is_some()) {
+                let mut partitions =
+                    self.listing.leaders.keys().filter(|id| entry.matches(&id.topic));
+                let is_withheld = self.listing.withheld.iter().any(|topic| entry.matches(topic));
+                if !is_withheld && partitions.all(|id| offsets.get(id).is_some()) {
                     offsets.started.insert(entry.text.clone());
                 }
             }
@@ -213,7 +210,12 @@ impl Planner {
 
     fn commit(&self) {
         let is_single = self.job.settings.session.is_none();
-        let own = self.leaders.keys().filter(|id| is_single || self.share.assigned.contains(id));
+        // The group refuses a commit during a rebalance, and librdkafka then begins to join again.
+        if !is_single && !self.client.callbacks().is_member.load(Ordering::Relaxed) {
+            return;
+        }
+        let own =
+            self.listing.leaders.keys().filter(|id| is_single || self.share.assigned.contains(id));
         self.client.commit(own.filter_map(|id| Some((id, *self.stored.get(id)?))));
     }
 }

@@ -44,6 +44,10 @@ pub(super) struct Position {
     gaps: Vec<Range<i64>>,
     /// Whether the current fetch has delivered a message.
     has_delivered: bool,
+    /// The position of the client, which may be that of an earlier fetch.
+    passed: i64,
+    /// The batches since the fetch has delivered a message or was at the end.
+    standstill: u32,
     /// Whether `saved` is out of date.
     is_changed: bool,
 }
@@ -60,8 +64,9 @@ impl Position {
         matches!(self.state, State::Checking | State::Reading).then_some(self.fetch)
     }
 
-    /// Returns the offset at which the fetch has to begin again, if it has to.
-    pub(super) fn restart(&mut self) -> Option<i64> {
+    /// Returns the offset at which the fetch has to begin again, if it has to. `start` is the
+    /// offset of the partition's oldest message.
+    pub(super) fn restart(&mut self, start: Option<i64>) -> Option<i64> {
         match (self.state, self.history.last()) {
             (State::Checking | State::Reading, _) => return None,
             (State::Skipping, _) => self.state = State::Reading,
@@ -71,7 +76,8 @@ impl Position {
             }
             (State::Stopped, None) => {
                 self.end_check();
-                self.fetch = self.next;
+                // The message before the first new one becomes the first mark.
+                self.fetch = self.next - i64::from(start.is_some_and(|start| start < self.next));
             }
         }
         self.has_delivered = false;
@@ -88,6 +94,7 @@ impl Position {
     /// Takes the next message of the fetch.
     pub(super) fn take(&mut self, message: KafkaMessage) {
         let Some(expected) = self.fetching() else { return };
+        self.standstill = 0;
         if message.offset < expected {
             // librdkafka goes back to where a new leader has cut the log, or else to its start
             // (`rd_kafka_toppar_handle_OffsetForLeaderEpoch`, `rd_kafka_offset_reset`).
@@ -109,11 +116,15 @@ impl Position {
         if message.offset >= self.next {
             self.advance(self.fetch);
             self.messages.push(message);
+        } else if self.history.is_empty() {
+            self.history.push(Mark::of(&message));
+            self.is_changed = true;
         }
     }
 
     /// Moves to the position of the client, which also passes the markers of transactions.
     pub(super) fn pass_markers(&mut self, position: i64) {
+        self.passed = position;
         if self.state == State::Reading && self.has_delivered {
             self.advance(position);
         }
@@ -128,6 +139,14 @@ impl Position {
         self.state = State::Skipping;
         self.fetch = end;
         self.advance(end)
+    }
+
+    /// Counts a batch, and returns for how many the fetch has stood away from the partition's end.
+    pub(super) fn count_standstill(&mut self, bounds: Option<&Range<i64>>) -> u32 {
+        let is_away =
+            bounds.is_some_and(|it| !it.is_empty() && ![self.next, self.passed].contains(&it.end));
+        self.standstill = if is_away { self.standstill + 1 } else { 0 };
+        self.standstill
     }
 
     /// Returns whether `apply` has work, to judge by earlier bounds.
@@ -206,7 +225,7 @@ mod tests {
 
     fn after_reading() -> Position {
         let mut position = Position::default();
-        position.restart();
+        position.restart(None);
         for offset in 0..READ {
             position.take(message(offset, "old"));
             if offset % 50 == 49 {
@@ -220,7 +239,7 @@ mod tests {
 
     /// Fetches a partition whose messages from `changed` on are new. Returns the offsets to store.
     fn fetch(position: &mut Position, changed: i64, bounds: Range<i64>) -> Vec<i64> {
-        while let Some(from) = position.restart() {
+        while let Some(from) = position.restart(Some(bounds.start)) {
             let from = if from > bounds.end { bounds.start } else { from.max(bounds.start) };
             for offset in from..bounds.end {
                 position.take(message(offset, if offset < changed { "old" } else { "new" }));
@@ -243,6 +262,14 @@ mod tests {
                 assert!((0..=3 * (READ - changed)).contains(&twice), "{changed} {end}: {twice}");
             }
         }
+    }
+
+    #[test]
+    fn a_start_at_the_newest_message_also_notices_a_new_topic() {
+        let mut position = Position::new(Checkpoint { next: 100, ..Checkpoint::default() });
+        assert!(fetch(&mut position, 100, 0..100).is_empty());
+        let mut position = Position::new(position.checkpoint().unwrap());
+        assert_eq!(fetch(&mut position, 0, 0..150), Vec::from_iter(0..150));
     }
 
     #[test]

@@ -1,10 +1,10 @@
-//! Fetches given offsets of one partition, with a client of its own: to repeat a claimed batch, and
-//! to find a damaged one.
+//! Fetches given offsets with a client of its own: to repeat a claimed batch, and to find a
+//! damaged one.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use needle_ingest::KafkaMessage;
 use tokio_util::sync::CancellationToken;
@@ -12,6 +12,9 @@ use tokio_util::sync::CancellationToken;
 use super::client::{Client, Event, POLL_TIMEOUT, Purpose, REQUEST_TIMEOUT};
 use super::job::KafkaJob;
 use super::offsets::PartitionId;
+
+/// The fetch of all ranges ends after so long without a message.
+const SILENCE: Duration = Duration::from_secs(2);
 
 pub(super) struct Probe {
     client: Client,
@@ -25,8 +28,42 @@ impl Probe {
         Ok(Probe { client, job: job.clone(), stop: stop.clone() })
     }
 
-    /// Returns the messages of a range within the bounds of the partition.
+    /// Returns the messages of ranges within the bounds of their partitions.
+    ///
+    /// It first fetches all ranges at once. An error or an end does not name its topic, so it then
+    /// fetches what is left of each range alone.
     pub(super) fn read(
+        &self,
+        mut ranges: BTreeMap<PartitionId, Range<i64>>,
+    ) -> Result<BTreeMap<PartitionId, Vec<KafkaMessage>>, String> {
+        let mut read: BTreeMap<PartitionId, Vec<KafkaMessage>> = BTreeMap::new();
+        ranges.retain(|_, range| !range.is_empty());
+        self.client.fetch_from(&ranges.iter().map(|(id, it)| (id.clone(), it.start)).collect())?;
+        let mut deadline = Instant::now() + REQUEST_TIMEOUT;
+        while !ranges.is_empty() && Instant::now() < deadline && !self.stop.is_cancelled() {
+            let (id, message) = match self.client.poll(POLL_TIMEOUT) {
+                Event::Message(id, message) => (id, message),
+                Event::Damaged(_) => break,
+                Event::End | Event::Nothing => continue,
+            };
+            deadline = Instant::now() + SILENCE;
+            let Some(range) = ranges.get_mut(&id) else { continue };
+            let is_within = range.contains(&message.offset);
+            range.start = message.offset + 1;
+            if !is_within || range.start >= range.end {
+                ranges.remove(&id);
+                self.client.stop_fetching(|other| *other == id)?;
+            }
+            read.entry(id).or_default().extend(is_within.then_some(message));
+        }
+        for (id, range) in ranges {
+            let rest = self.read_alone(&id, range)?;
+            read.entry(id).or_default().extend(rest);
+        }
+        Ok(read)
+    }
+
+    fn read_alone(
         &self,
         id: &PartitionId,
         mut range: Range<i64>,

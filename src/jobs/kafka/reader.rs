@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use needle_ingest::{KafkaMessage, KafkaRun};
 use tokio_util::sync::CancellationToken;
 
-use super::client::{Client, Event, Leaders, POLL_TIMEOUT, REQUEST_TIMEOUT};
+use super::client::{Client, Event, POLL_TIMEOUT, Purpose, REQUEST_TIMEOUT};
 use super::job::{KafkaJob, Plan};
 use super::offsets::{Claim, PartitionId};
 use super::position::Position;
@@ -22,14 +22,21 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The time between two tries to repeat a claimed batch. The reader reads on meanwhile.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
+/// A fetch has stalled if it stands at another offset than the end of its partition for so many
+/// batches that have room. A full batch and a busy store do not count.
+const STALL_BATCHES: u32 = 60;
+
 /// Why a batch has ended.
 #[derive(PartialEq, Eq)]
 enum Ending {
     /// The client holds no more messages.
     Drained,
-    /// The client may hold more.
-    Early,
+    /// Its time is over, and the client may hold more.
+    Due,
+    Full,
     Damaged(String),
+    /// A topic was made again, so the following messages may be at the wrong offsets.
+    Remade,
 }
 
 pub(super) struct Reader {
@@ -80,10 +87,32 @@ impl Reader {
             self.finished = Some(claim.id);
             self.remove_claim()?;
         }
-        if let Ending::Damaged(reason) = ending {
-            self.skip_damage(&plan, &reason)?;
+        match ending {
+            Ending::Damaged(reason) => self.skip_damage(&plan, &reason)?,
+            Ending::Remade => self.reconnect()?,
+            Ending::Drained | Ending::Due => self.end_stall(&plan)?,
+            Ending::Full => {}
         }
         self.job.progress.lock().has_finished = true;
+        Ok(())
+    }
+
+    /// Begins again with a new client. The old one ignores the leaders of a topic that was made
+    /// again, because their epochs are lower (`rd_kafka_toppar_leader_update`).
+    fn reconnect(&mut self) -> Result<(), String> {
+        self.fetching = Client::new(&self.job, Purpose::Fetch)?;
+        self.positions.clear();
+        Ok(())
+    }
+
+    /// Reconnects if the client no longer fetches a partition.
+    fn end_stall(&mut self, plan: &Plan) -> Result<(), String> {
+        for (id, position) in &mut self.positions {
+            if position.count_standstill(plan.bounds.get(id)) >= STALL_BATCHES {
+                self.job.fail("stall", &format!("{id}: the broker sends no messages"));
+                return self.reconnect();
+            }
+        }
         Ok(())
     }
 
@@ -101,7 +130,10 @@ impl Reader {
             }
         }
         let positions = self.positions.iter_mut();
-        let starts = positions.filter_map(|(id, it)| it.restart().map(|at| (id.clone(), at)));
+        let starts = positions.filter_map(|(id, position)| {
+            let start = plan.bounds.get(id).map(|bounds| bounds.start);
+            position.restart(start).map(|offset| (id.clone(), offset))
+        });
         let starts = BTreeMap::from_iter(starts);
         if starts.is_empty() { Ok(()) } else { self.fetching.fetch_from(&starts) }
     }
@@ -110,9 +142,13 @@ impl Reader {
     fn gather(&mut self) -> Ending {
         let began = Instant::now();
         let mut bytes = 0;
-        let mut ending = Ending::Early;
+        let mut ending = Ending::Due;
         while bytes < BATCH_BYTES && began.elapsed() < BATCH_INTERVAL && !self.stop.is_cancelled() {
             let event = self.fetching.poll(POLL_TIMEOUT);
+            if self.fetching.callbacks().has_remade_topic.load(Ordering::Relaxed) {
+                self.positions.values_mut().for_each(Position::check_again);
+                return Ending::Remade;
+            }
             // The broker that answers next may have other messages.
             if self.fetching.callbacks().was_disconnected.swap(false, Ordering::Relaxed) {
                 self.positions.values_mut().for_each(Position::check_again);
@@ -124,13 +160,13 @@ impl Reader {
                         Some(position) => position.take(message),
                         None => drop(self.fetching.stop_fetching(|other| *other == id)),
                     }
-                    Ending::Early
+                    Ending::Due
                 }
                 Event::Damaged(reason) => return Ending::Damaged(reason),
                 Event::End | Event::Nothing => Ending::Drained,
             };
         }
-        ending
+        if bytes < BATCH_BYTES { ending } else { Ending::Full }
     }
 
     /// Accounts for the offsets that have brought no message.
@@ -243,24 +279,23 @@ impl Reader {
 
     /// Fetches and stores a claimed batch. The ranges of a missing topic stay claimed.
     fn repeat(&self, claim: &Claim) -> Result<(), String> {
-        let mut leaders = Leaders::new();
-        for topic in BTreeSet::from_iter(claim.ranges.iter().map(|(id, _)| id.topic.as_str())) {
-            leaders.extend(self.control.leaders(Some(topic))?);
-        }
+        let topics =
+            BTreeSet::from_iter(claim.ranges.iter().map(|(id, _)| Some(id.topic.as_str())));
+        let leaders = self.control.list(topics)?.leaders;
         let ranges = Vec::from_iter(claim.ranges.iter().filter(|it| leaders.contains_key(&it.0)));
         let ids = Vec::from_iter(ranges.iter().map(|(id, _)| id));
         if let Some(id) = ids.iter().find(|id| leaders[**id].is_none()) {
             return Err(format!("{id} has no leader"));
         }
         let bounds = self.control.bounds(&ids, REQUEST_TIMEOUT)?;
-        let probe = Probe::new(&self.job, &self.stop)?;
-        let mut runs = Vec::new();
+        let mut wanted = BTreeMap::new();
         for (id, range) in &ranges {
             let kept = bounds.get(id).ok_or_else(|| format!("{id} has no leader"))?;
-            let rest = range.start.max(kept.start)..range.end.min(kept.end);
-            runs.push(run_of(id, probe.read(id, rest)?));
+            wanted.insert(id.clone(), range.start.max(kept.start)..range.end.min(kept.end));
         }
-        self.store(claim, &runs)?;
+        let mut read = Probe::new(&self.job, &self.stop)?.read(wanted)?;
+        let runs = ids.iter().map(|id| run_of(id, read.remove(*id).unwrap_or_default()));
+        self.store(claim, &Vec::from_iter(runs))?;
         for (id, range) in &ranges {
             self.job.count_expired(id, bounds[id].start.min(range.end) - range.start);
         }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use needle_test_support::kafka::{Kafka, assert_each_is_stored_once, stored_numbers};
+use needle_test_support::kafka::{Kafka, Switch, assert_each_is_stored_once, stored_numbers};
 use rdkafka::consumer::Consumer as _;
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use serde_json::{Value, json};
@@ -133,6 +133,24 @@ fn a_truncated_topic_is_read_from_its_first_new_message() {
         numbers.dedup();
         assert_eq!(numbers, Vec::from_iter(0..new.end));
         server.process().wait_for_text("the partition has lost messages");
+    }
+}
+
+#[test]
+fn a_topic_that_is_made_again_while_the_server_runs_is_read_whole() {
+    // The second topic is longer than the first. The third is shorter, and has a lower epoch.
+    let topics = [0..10, 10..25, 25..30].map(|numbers| {
+        let kafka = Kafka::start(1, 1);
+        kafka.produce(numbers.clone());
+        (kafka, numbers.end)
+    });
+    let switch = Switch::before(&topics[0].0);
+    let flag = format!("--kafka={}", switch.address);
+    let server = Server::start_with(&[&flag, "--kafka-topics=logs"]);
+    topics[1].0.mock.partition_leader("logs", 0, Some(1)).unwrap();
+    for (kafka, end) in &topics {
+        switch.turn_to(kafka);
+        assert_each_is_stored_once(&server.url(), 0..*end);
     }
 }
 
