@@ -42,6 +42,8 @@ TEMPLATES = [
     "{{div .n 2}} {{add .user 1}} {{subf .n 0.1}} {{mulf .n 1e4}} {{round .n 0}}",
     '{{divf (duration .took) .n}} {{bytes .size | printf "%.1f"}}',
     "{{substr 2 4 .took}}{{if mod 7 .n}}!{{end}}",
+    '{{gt (float64 .n) 5.0}} {{le .user "b"}} {{or (eq (int .n) 5) (len .verb)}}',
+    '{{printf "%03d|%8.2f%%|%-4.2s" (int .n) (float64 .n) .user}}',
 ]
 PARSERS = {
     "json": ["json", "json", 'json user, verb, n, took, size, made="inner.list[1]"'],

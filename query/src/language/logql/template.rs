@@ -14,6 +14,8 @@ type Written<T> = Result<T, String>;
 
 /// Begins a call that is computed by the rules of Loki. Nothing else in a template can fail.
 const CALL: &str = "template_call(";
+/// The time of the line. As a call, it is also a term.
+const TIME: &str = "coalesce(timestamp)";
 
 /// The value of a part of an action.
 #[derive(Clone)]
@@ -23,11 +25,12 @@ enum Value {
     Number(String),
     /// An expression for a text.
     Text(String),
-    /// An expression that may be an integer or a double.
+    /// An expression that may have any type.
     Computed(String),
     /// A term.
     Truth(String),
-    /// One of the arguments of `and` or `or`, as a text and as a term.
+    /// One of the arguments of `and` or `or`, as an expression for a text or a boolean, and as a
+    /// term.
     Chosen(String, String),
 }
 
@@ -39,7 +42,8 @@ impl Value {
     fn text(&self) -> String {
         match self {
             Value::Literal(text) | Value::Number(text) => single_quoted(text),
-            Value::Text(expression) | Value::Chosen(expression, _) => expression.clone(),
+            Value::Text(expression) => expression.clone(),
+            Value::Chosen(expression, _) => format!("concat({expression})"),
             Value::Computed(expression) => format!("{CALL}'printf', '%v', {expression})"),
             Value::Truth(term) => format!("if({term}, 'true', 'false')"),
         }
@@ -48,19 +52,23 @@ impl Value {
     /// Its expression with the type that it has in Go. A label is always a text.
     fn typed(&self) -> String {
         match self {
-            Value::Computed(expression) => expression.clone(),
+            Value::Computed(expression) | Value::Chosen(expression, _) => expression.clone(),
             Value::Number(number) => match (number.parse::<i64>(), number.parse::<f64>()) {
                 (Ok(integer), _) if integer.to_string() == *number => number.clone(),
+                (Err(_), Ok(double)) if double.fract() == 0.0 => {
+                    format!("{CALL}'float64', {})", self.text())
+                }
                 (Err(_), Ok(double)) if double.is_finite() => number_text(double),
                 _ => format!("{CALL}'int', {})", self.text()),
             },
-            Value::Truth(term) => format!("if({term}, 1, 0)"),
+            Value::Truth(term) => format!("if({term}, true, false)"),
             _ => format!("concat({})", self.text()),
         }
     }
 
+    /// Whether it may be a number or a time.
     fn is_computed(&self) -> bool {
-        matches!(self, Value::Computed(_))
+        matches!(self, Value::Computed(_) | Value::Number(_))
     }
 
     /// Makes an expression that only tests this value null where the value fails.
@@ -205,6 +213,10 @@ impl<'t> Reader<'t, '_> {
         Ok(Text(match (name, arguments) {
             ("", [only]) => return Ok(only.clone()),
             ("__line__", []) => format!("coalesce({}, '')", self.plan.line()),
+            ("__timestamp__", []) => return Ok(Value::Computed(TIME.to_owned())),
+            ("unixEpoch" | "unixEpochMillis" | "unixEpochNanos", [of]) if of.typed() == TIME => {
+                call_text(name, arguments)
+            }
             ("lower" | "ToLower", [of]) => format!("lower({})", of.text()),
             ("upper" | "ToUpper", [of]) => format!("upper({})", of.text()),
             ("trim" | "TrimSpace", [of]) => replace(of, r"^\s+|\s+$", "''"),
@@ -245,52 +257,64 @@ impl<'t> Reader<'t, '_> {
                     width.parse().map_err(|_| format!("`{name}` needs a width up to 255"))?;
                 aligned(&of.text(), width, name == "alignLeft")
             }
-            ("printf", [Literal(format), values @ ..]) => printed(format, values)?,
+            ("printf", [Literal(format), values @ ..]) => {
+                if verb_count(format) != Some(values.len()) {
+                    return Err("`printf` in a template is only supported with %s, %v, %d or %f \
+                                for each value, as in %-8.2f"
+                        .to_owned());
+                }
+                call_text(name, arguments)
+            }
             _ => {
                 let truth = Value::Truth(test(name, arguments)?);
                 if !truth.text().contains(CALL) {
                     return Ok(truth);
                 }
-                let text = arguments.iter().fold(truth.text(), |text, it| it.guarding(text));
-                return Ok(Value::Chosen(text, truth.truth()));
+                let typed = arguments.iter().fold(truth.typed(), |typed, it| it.guarding(typed));
+                return Ok(Value::Chosen(typed, truth.truth()));
             }
         }))
     }
 }
 
-/// The call of `substr` or of a function for numbers; none for another name or other arguments.
+/// The expression that calls a function by the rules of Loki.
+fn call_text(name: &str, arguments: &[Value]) -> String {
+    let arguments = Vec::from_iter(arguments.iter().map(Value::typed)).join(", ");
+    format!("{CALL}'{name}', {arguments})")
+}
+
+/// The call of `substr`, of a comparison or of a function for numbers; none for another name or
+/// other arguments.
 fn computed(name: &str, arguments: &[Value]) -> Option<Value> {
     let is_place = |it: &Value| matches!(it, Value::Number(it) if it.parse::<i64>().is_ok());
     let is_valid = match (name, arguments) {
         ("add" | "mul" | "min" | "max", [_, ..])
         | ("addf" | "subf" | "mulf" | "divf" | "minf" | "maxf", [_, ..])
-        | ("sub" | "div" | "mod", [_, _])
-        | ("int" | "float64" | "ceil" | "floor", [_]) => true,
+        | ("sub" | "div" | "mod" | "lt" | "le" | "gt" | "ge", [_, _])
+        | ("int" | "float64" | "ceil" | "floor" | "len", [_])
+        | ("duration" | "duration_seconds" | "bytes", [_]) => true,
+        ("eq", [_, _, ..]) | ("ne", [_, _]) => arguments.iter().any(Value::is_computed),
         ("round", [_, places]) => is_place(places),
-        ("duration" | "duration_seconds" | "bytes", [of]) => of.is_text(),
-        ("substr", [start, end, of]) => is_place(start) && is_place(end) && of.is_text(),
+        ("substr", [start, end, _]) => is_place(start) && is_place(end),
         _ => false,
     };
     is_valid.then(|| {
-        let arguments = Vec::from_iter(arguments.iter().map(Value::typed)).join(", ");
-        let call = format!("{CALL}'{name}', {arguments})");
+        let call = call_text(name, arguments);
         if name == "substr" { Value::Text(call) } else { Value::Computed(call) }
     })
 }
 
 /// `or` returns its first argument that is true, and `and` its first that is false, or the last.
 fn chosen(is_or: bool, first: &[Value], last: &Value) -> Value {
-    let is_computed = first.iter().chain([last]).any(Value::is_computed);
-    let written = |value: &Value| if is_computed { value.typed() } else { value.text() };
-    let text = first.iter().rfold(written(last), |rest, value| match is_or {
-        true => value.choosing(&written(value), &rest),
-        false => value.choosing(&rest, &written(value)),
+    let typed = first.iter().rfold(last.typed(), |rest, value| match is_or {
+        true => value.choosing(&value.typed(), &rest),
+        false => value.choosing(&rest, &value.typed()),
     });
-    if is_computed {
-        return Value::Computed(text);
+    if first.iter().chain([last]).any(Value::is_computed) {
+        return Value::Computed(typed);
     }
     let truths = first.iter().chain([last]).map(Value::truth).collect();
-    Value::Chosen(text, if is_or { any_of(truths) } else { all_of(truths) })
+    Value::Chosen(typed, if is_or { any_of(truths) } else { all_of(truths) })
 }
 
 /// The term of a function that returns true or false.
@@ -328,45 +352,17 @@ fn aligned(text: &str, width: u8, is_left: bool) -> String {
     }
 }
 
-/// `printf` with the verbs `%s` and `%v`, which may have a width, and with `%d` and `%.2f`.
-fn printed(format: &str, values: &[Value]) -> Written<String> {
-    const REFUSED: &str = "`printf` in a template is only supported with %s or %-9s for each value, \
-                           or with %d or %.2f for a computed number";
-    let texts = Vec::from_iter(format.split('%'));
-    if texts.len() != values.len() + 1 {
-        return Err(REFUSED.to_owned());
-    }
-    let mut parts = vec![single_quoted(texts[0])];
-    for (value, text) in values.iter().zip(&texts[1..]) {
-        if let Some((verb, behind)) = number_verb(text).filter(|_| value.is_computed()) {
-            parts.push(format!("{CALL}'printf', '{verb}', {})", value.typed()));
-            parts.push(single_quoted(behind));
-            continue;
+/// The number of values that a format of `printf` takes; none if a verb is not supported.
+fn verb_count(mut format: &str) -> Option<usize> {
+    let is_size = |it: &str| it.len() <= 3 && it.bytes().all(|digit| digit.is_ascii_digit());
+    let mut count = 0;
+    while let Some((_, rest)) = format.split_once('%') {
+        let (options, behind) = rest.split_once(['%', 's', 'v', 'd', 'f'])?;
+        if !options.trim_start_matches(['-', '+', '0']).splitn(2, '.').all(is_size) {
+            return None;
         }
-        let value = value.text();
-        let (flags, behind) = text.split_once(['s', 'v']).ok_or(REFUSED)?;
-        parts.push(match flags.trim_start_matches('-').parse() {
-            _ if flags.is_empty() => value,
-            Ok(width) if !flags.starts_with(['0', '+']) => {
-                let filled = aligned(&value, width, flags.starts_with('-'));
-                format!("if(concat({value}):/(?s).{{{width}}}/, {value}, {filled})")
-            }
-            _ => return Err(REFUSED.to_owned()),
-        });
-        parts.push(single_quoted(behind));
+        count += usize::from(!rest[options.len()..].starts_with('%'));
+        format = behind;
     }
-    Ok(format!("concat({})", parts.join(", ")))
-}
-
-/// The verb for a number at the start of what follows a `%`, and the text behind it.
-fn number_verb(text: &str) -> Option<(String, &str)> {
-    if let Some(behind) = text.strip_prefix('d') {
-        return Some(("%d".to_owned(), behind));
-    }
-    let (flags, behind) = text.split_once('f')?;
-    let places: u8 = match flags.trim_start_matches('0') {
-        "" => 6,
-        precision => precision.strip_prefix('.')?.parse().ok()?,
-    };
-    Some((format!("%.{places}f"), behind))
+    Some(count)
 }

@@ -3,14 +3,26 @@
 use crate::language::foreign::Scanner;
 
 /// The functions that fail for some values.
-const FALLIBLE: &str = "div mod addf subf mulf divf minf maxf float64 ceil floor round duration duration_seconds \
-     bytes substr";
+const FALLIBLE: &str = "div mod addf subf mulf divf minf maxf float64 ceil floor round duration \
+                        duration_seconds bytes substr len lt le gt ge";
+/// The functions that return no text and cannot fail, but make `eq` and `ne` fail beside a text.
+const NO_TEXTS: &str = "add sub mul min max int __timestamp__";
 
 /// Whether a valid template may fail for a line.
 pub(super) fn may_fail(mut template: &str) -> bool {
-    while let Ok((_, Some(action))) = next_action(&mut template) {
-        let mut words = action.rest().split(|c: char| !c.is_alphanumeric() && !"_.".contains(c));
-        if words.any(|word| FALLIBLE.split(' ').any(|name| name == word)) {
+    while let Ok((_, Some(mut action))) = next_action(&mut template) {
+        let mut words = Vec::new();
+        let mut has_number = false;
+        while let Some(next) = action.rest().chars().next() {
+            has_number |= !action.quantity().is_empty();
+            if action.has(".") {
+                action.take(action.word().len());
+            } else if !action.is_at_string() || action.string().is_err() {
+                words.push(action.take(action.word().len().max(next.len_utf8())));
+            }
+        }
+        let has = |names: &str| names.split(' ').any(|name| words.contains(&name));
+        if has(FALLIBLE) || (has("eq ne") && (has_number || has(NO_TEXTS))) {
             return true;
         }
     }

@@ -17,6 +17,7 @@ mod operation_function;
 mod packed_values;
 mod skips;
 mod template_functions;
+mod template_printing;
 mod text_format;
 mod text_functions;
 

@@ -1,12 +1,16 @@
 //! Computes the functions of Loki's templates that have rules of their own for numbers and errors.
 //!
-//! `duration` and `bytes` are from Loki's `pkg/logql/log/fmt.go`. It takes the others from
-//! Masterminds/sprig (`functions.go`, `numeric.go`, `strings.go`).
+//! `duration`, `bytes`, `unixEpochMillis` and `unixEpochNanos` are from Loki's
+//! `pkg/logql/log/fmt.go`; `len`, `printf` and comparisons from Go's `text/template/funcs.go`. Loki
+//! takes the others from Masterminds/sprig (`functions.go`, `numeric.go`, `strings.go`, `date.go`).
+
+use std::cmp::Ordering;
 
 use needle_storage::model::{Number, Scalar};
 
 use super::decimal::Decimal;
 use super::labels::convert;
+use super::template_printing::printed;
 
 /// The result of a function; none if it fails in Loki, or if an argument is null.
 pub(super) fn call(name: &str, arguments: &[Scalar<'_>]) -> Option<Scalar<'static>> {
@@ -14,7 +18,15 @@ pub(super) fn call(name: &str, arguments: &[Scalar<'_>]) -> Option<Scalar<'stati
         return None;
     }
     let text = match (name, arguments) {
-        ("printf", [Scalar::Text(verb), value]) => printed(verb, value)?,
+        ("printf", [Scalar::Text(format), values @ ..]) => printed(format, values)?,
+        ("unixEpoch", [Scalar::Time(nanos)]) => (nanos / 1_000_000_000).to_string(),
+        ("unixEpochMillis", [Scalar::Time(nanos)]) => (nanos / 1_000_000).to_string(),
+        ("unixEpochNanos", [Scalar::Time(nanos)]) => nanos.to_string(),
+        ("eq" | "ne" | "lt" | "le" | "gt" | "ge", [left, others @ ..]) => {
+            // `eq` ends at the first value that is equal, or that has another type.
+            let mut results = others.iter().map(|right| compared(name, left, right));
+            return results.find(|it| *it != Some(false)).unwrap_or(Some(false)).map(Scalar::Bool);
+        }
         ("substr", [start, end, of]) => substring(&of.text()?, integer(start), integer(end))?,
         _ => {
             let whole = of_integers(name, arguments).map(Scalar::int);
@@ -24,12 +36,30 @@ pub(super) fn call(name: &str, arguments: &[Scalar<'_>]) -> Option<Scalar<'stati
     Some(Scalar::Text(text.into()))
 }
 
+/// Compares two values; none if their types differ, as those of an integer and a double do.
+fn compared(name: &str, left: &Scalar<'_>, right: &Scalar<'_>) -> Option<bool> {
+    use Number::{Double, Int};
+    let order = match (left, right) {
+        (Scalar::Number(Int(left)), Scalar::Number(Int(right))) => left.cmp(right),
+        (Scalar::Number(Double(left)), Scalar::Number(Double(right))) => left.partial_cmp(right)?,
+        (Scalar::Text(left), Scalar::Text(right)) => left.cmp(right),
+        (Scalar::Bool(left), Scalar::Bool(right)) if matches!(name, "eq" | "ne") => left.cmp(right),
+        _ => return None,
+    };
+    Some(match order {
+        Ordering::Less => matches!(name, "ne" | "lt" | "le"),
+        Ordering::Equal => matches!(name, "eq" | "le" | "ge"),
+        Ordering::Greater => matches!(name, "ne" | "gt" | "ge"),
+    })
+}
+
 /// The functions that return an integer. It wraps around, as in Go.
 fn of_integers(name: &str, arguments: &[Scalar<'_>]) -> Option<i64> {
     let all = arguments.iter().map(integer);
     let divisor = |value: &Scalar<'_>| Some(integer(value)).filter(|number| *number != 0);
     match (name, arguments) {
         ("int", [only]) => Some(integer(only)),
+        ("len", [Scalar::Text(text)]) => text.len().try_into().ok(),
         ("add", _) => all.reduce(i64::wrapping_add),
         ("sub", [_, _]) => all.reduce(i64::wrapping_sub),
         ("mul", _) => all.reduce(i64::wrapping_mul),
@@ -91,6 +121,7 @@ fn integer(value: &Scalar<'_>) -> i64 {
     match value {
         Scalar::Number(Number::Int(number)) => *number,
         Scalar::Number(number) => number.as_f64() as i64,
+        Scalar::Bool(truth) => i64::from(*truth),
         other => other.text().and_then(|text| integer_literal(&text)).unwrap_or(0),
     }
 }
@@ -113,10 +144,11 @@ fn integer_literal(text: &str) -> Option<i64> {
 
 /// A value as a double, or else 0 (`ToFloat64` in spf13/cast).
 fn double(value: &Scalar<'_>) -> f64 {
-    if let Scalar::Number(number) = value {
-        return number.as_f64();
-    }
-    let text = value.text().unwrap_or_default();
+    let text = match value {
+        Scalar::Number(number) => return number.as_f64(),
+        Scalar::Bool(truth) => return f64::from(*truth),
+        other => other.text().unwrap_or_default(),
+    };
     let number: f64 = text.parse().unwrap_or(0.0);
     let is_too_large = number.is_infinite() && text.ends_with(|c: char| c.is_ascii_digit());
     if is_too_large { 0.0 } else { number }
@@ -130,33 +162,4 @@ fn substring(text: &str, start: i64, end: i64) -> Option<String> {
         Err(_) => 0..end?,
     };
     Some(String::from_utf8_lossy(text.as_bytes().get(range)?).into_owned())
-}
-
-/// Prints a value by `%v`, `%s`, `%d` or `%.2f`, as the manual of Go's package `fmt` says.
-fn printed(verb: &str, value: &Scalar<'_>) -> Option<String> {
-    let (type_name, plain) = match value {
-        Scalar::Number(Number::Int(number)) => ("int64", number.to_string()),
-        Scalar::Number(number) => ("float64", shortest(number.as_f64())),
-        other => ("string", other.text()?.into_owned()),
-    };
-    Some(match (verb.chars().next_back()?, type_name) {
-        ('f', "float64") if double(value).is_finite() => {
-            let places: u8 = verb.strip_prefix("%.")?.strip_suffix('f')?.parse().ok()?;
-            format!("{:.*}", usize::from(places), double(value))
-        }
-        ('v', _) | ('s', "string") | ('d', "int64") | ('f', "float64") => plain,
-        (letter, _) => format!("%!{letter}({type_name}={plain})"),
-    })
-}
-
-/// Prints a double by `%v`: with an exponent if it is below 0.0001, or at least a million.
-fn shortest(number: f64) -> String {
-    let scientific = format!("{number:e}");
-    let Some((mantissa, exponent)) = scientific.split_once('e') else {
-        return if number > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
-    };
-    match exponent.parse::<i32>() {
-        Ok(exponent) if !(-4..6).contains(&exponent) => format!("{mantissa}e{exponent:+03}"),
-        _ => number.to_string(),
-    }
 }
