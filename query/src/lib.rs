@@ -29,8 +29,8 @@ pub use engine::{
 pub use error::QueryError;
 pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{
-    AttributeScope, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries, SampleTimes, SpanAttribute,
-    TempoExemplar, TempoSeries, TraceQl, attribute_condition,
+    AttributeScope, ExemplarTargets, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries,
+    SampleTimes, SpanAttribute, TempoExemplar, TempoSeries, TraceQl, attribute_condition,
 };
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,

@@ -51,7 +51,9 @@ pub(crate) use meaning::background_calls;
 pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
-pub use traceql::{AttributeScope, SpanAttribute, TempoExemplar, TempoSeries, TraceQl};
+pub use traceql::{
+    AttributeScope, ExemplarTargets, SpanAttribute, TempoExemplar, TempoSeries, TraceQl,
+};
 pub(crate) use values::{LEVELS, interval_ns, lowercase_words};
 pub(crate) use writing::listed;
 pub use writing::{condition_text, quoted_text, regex_text};

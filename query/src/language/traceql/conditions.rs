@@ -29,7 +29,7 @@ fn is_stored(terms: &Terms) -> bool {
     terms.iter().all(|(_, is_stored)| *is_stored)
 }
 
-fn either(sides: &[Terms]) -> Terms {
+pub(super) fn either(sides: &[Terms]) -> Terms {
     vec![(any_of(sides.iter().map(joined).collect()), sides.iter().all(is_stored))]
 }
 
@@ -260,7 +260,7 @@ impl Conditions<'_> {
         attribute.value(self.0).ok_or_else(|| unsupported(position, &what, ""))
     }
 
-    fn compared(
+    pub(super) fn compared(
         self,
         attribute: &SpanAttribute,
         operator: &'static str,

@@ -241,13 +241,16 @@ fn quantile_column(share: f64) -> String {
     format!("p{}", percent(share))
 }
 
+/// The label of the spans without an attribute.
+pub(super) fn absent_label(attribute: &SpanAttribute) -> Value {
+    let is_empty =
+        attribute.is("statusMessage") || attribute.name().starts_with("instrumentation:");
+    Value::String(if is_empty { "" } else { ABSENT }.to_owned())
+}
+
 /// The value of a group, which is a text, in the type that its attribute has.
 pub(super) fn typed(attribute: &SpanAttribute, group: &Cell<'_>, keys: &KnownKeys) -> Value {
-    let Some(text) = group.text() else {
-        let is_empty =
-            attribute.is("statusMessage") || attribute.name().starts_with("instrumentation:");
-        return Value::String(if is_empty { "" } else { ABSENT }.to_owned());
-    };
+    let Some(text) = group.text() else { return absent_label(attribute) };
     let kinds = attribute.kinds(keys).unwrap_or_default();
     let are_all =
         |wanted: &[ValueKind]| !kinds.is_empty() && kinds.iter().all(|it| wanted.contains(it));

@@ -13,6 +13,7 @@ use needle_storage::model::{Span, TraceId, Value, ValueKind};
 
 pub use self::attribute::{AttributeScope, SpanAttribute};
 use self::conditions::{Conditions, Terms};
+pub use self::exemplars::ExemplarTargets;
 pub use self::metrics::{TempoExemplar, TempoSeries};
 use self::parser::Parser;
 use self::tree::{Function, Metrics, Tree};
@@ -36,14 +37,18 @@ impl Tree {
     fn filter(&self, keys: &KnownKeys) -> Translated<Filter> {
         let mut query = Filter::default();
         query.stored("kind:span".to_owned());
-        for (term, is_stored) in Conditions(keys).spans(&self.spans, &Terms::new())? {
-            if is_stored {
-                query.stored(term);
-            } else {
-                query.computed(&term);
-            }
-        }
+        add_terms(&mut query, Conditions(keys).spans(&self.spans, &Terms::new())?);
         Ok(query)
+    }
+}
+
+fn add_terms(query: &mut Filter, terms: Terms) {
+    for (term, is_stored) in terms {
+        if is_stored {
+            query.stored(term);
+        } else {
+            query.computed(&term);
+        }
     }
 }
 
@@ -228,39 +233,33 @@ impl TraceQl {
         self.tree.exemplars
     }
 
-    /// The times of the samples that are to get exemplars, at most so many.
-    pub fn exemplar_times(&self, all: &[TempoSeries], wanted: usize) -> Vec<i64> {
+    /// The samples that are to get exemplars, at most so many, divided into searches.
+    pub fn exemplar_targets(&self, all: &[TempoSeries], wanted: usize) -> Vec<ExemplarTargets> {
         let metrics = self.tree.metrics.as_ref().filter(|_| !self.is_comparison());
-        metrics.map(|metrics| metrics.exemplar_times(all, wanted)).unwrap_or_default()
+        metrics.map(|metrics| metrics.exemplar_targets(all, wanted)).unwrap_or_default()
     }
 
     /// The query for the spans that [`TraceQl::add_exemplars`] reads.
-    pub fn exemplar_spans(&self, keys: &KnownKeys) -> Result<Query, QueryError> {
+    pub fn exemplar_spans(
+        &self,
+        keys: &KnownKeys,
+        targets: &ExemplarTargets,
+    ) -> Result<Query, QueryError> {
         self.query(keys, |query| {
-            let metrics = self.tree.metrics.iter();
-            for attribute in metrics.flat_map(|it| it.by.iter().chain(it.measured())) {
-                let value = Conditions(keys).value_of(attribute, 0)?;
-                if !attribute.is_plain() {
-                    let selected = Conditions(keys).selected(attribute, &self.tree.tests);
-                    query.step(attribute.step_to_read(&selected.unwrap_or(value)));
-                } else if attribute.places(keys).len() == 1 {
-                    query.stored(format!("{value}:*"));
-                }
-            }
-            Ok(())
+            let Some(metrics) = &self.tree.metrics else { return Ok(()) };
+            metrics.write_exemplar_search(query, (keys, &self.tree.tests), targets)
         })
     }
 
-    /// Makes at most so many exemplars of the spans of the step that ends at a time.
+    /// Makes exemplars of the spans that a search has found, at most one for each of its samples.
     pub fn add_exemplars(
         &self,
         all: &mut [TempoSeries],
-        time_ns: i64,
+        targets: &ExemplarTargets,
         spans: &[Span],
-        wanted: usize,
     ) {
         if let Some(metrics) = &self.tree.metrics {
-            metrics.add_exemplars(all, time_ns, spans, wanted);
+            metrics.add_exemplars(all, targets, spans);
         }
     }
 }

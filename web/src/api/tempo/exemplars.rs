@@ -12,9 +12,6 @@ use crate::error::ApiError;
 
 /// The exemplars of an answer (the default of `max_exemplars` in Tempo).
 const EXEMPLARS_MAX: usize = 100;
-/// The spans that one search reads: for each series, and in all.
-const SPANS_PER_SERIES: usize = 3;
-const SPANS_MAX: usize = 24;
 /// The time of all searches.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -51,14 +48,12 @@ impl ExemplarSearch<'_> {
     }
 
     async fn add(&self, all: &mut [TempoSeries], wanted: usize) -> Result<(), ApiError> {
-        let times = self.query.exemplar_times(all, wanted);
-        let Some(per_search) = wanted.checked_div(times.len()) else { return Ok(()) };
-        let query = self.query.clone();
-        let keys = self.keys.clone();
-        let translated = self.call.translate(move || query.exemplar_spans(&keys)).await?;
-        let limit = (all.len() * SPANS_PER_SERIES).min(SPANS_MAX);
-        for time_ns in times {
-            let step = SampleTimes { first_ns: time_ns, step_ns: self.step_ns, count: 1 };
+        for targets in self.query.exemplar_targets(all, wanted) {
+            let query = self.query.clone();
+            let keys = self.keys.clone();
+            let own = targets.clone();
+            let translated = self.call.translate(move || query.exemplar_spans(&keys, &own)).await?;
+            let step = SampleTimes { first_ns: targets.time_ns, step_ns: self.step_ns, count: 1 };
             let mut spans = Vec::new();
             let take = |records: Vec<Record>| {
                 for record in records {
@@ -68,9 +63,9 @@ impl ExemplarSearch<'_> {
                 }
                 0
             };
-            let search = (translated.clone(), range_of(step, 0), Order::Descending);
-            self.call.search(search, limit, take).await?;
-            self.query.add_exemplars(all, time_ns, &spans, per_search);
+            let search = (translated, range_of(step, 0), Order::Descending);
+            self.call.search(search, targets.limit(), take).await?;
+            self.query.add_exemplars(all, &targets, &spans);
         }
         Ok(())
     }
