@@ -21,6 +21,9 @@ export CC="$venv/zig-cc"
 printf '#!/bin/sh\nexec cargo-zigbuild zig cc -- -target %s "$@"\n' \
     "$(uname -m)-linux-gnu.$glibc" >"$CC"
 chmod +x "$CC"
+# OpenSSL has functions for AVX-512, which it calls only if the CPU has that. Zig turns their
+# registers off for the whole file.
+export CFLAGS_x86_64_unknown_linux_gnu=-mevex512
 
 # cargo-zigbuild starts Zig as `python3 -m ziglang`, and reads the version of glibc from the end of
 # the target's name.
