@@ -239,3 +239,34 @@ fn every_route_needs_the_scope_read_and_limits_hold() {
         assert_eq!([status(&[]), status(&[("authorization", &writer)])], [401, 403], "{path}");
     }
 }
+
+#[test]
+fn newer_fast_spans_do_not_hide_the_exemplar_of_a_slow_one() {
+    let server = Server::start();
+    let durations_ms = [("a", 7_000), ("b", 5_000), ("b", 200)].into_iter().chain([("b", 10); 30]);
+    let spans = Vec::from_iter((1_u64..).zip(durations_ms).map(|(number, (name, duration_ms))| {
+        let start = (1_767_225_600 + number) * 1_000_000_000;
+        json!({
+            "traceId": format!("{number:032x}"),
+            "spanId": format!("{number:016x}"),
+            "name": name,
+            "startTimeUnixNano": start.to_string(),
+            "endTimeUnixNano": (start + duration_ms * 1_000_000_u64).to_string(),
+        })
+    }));
+    let body = json!({ "resourceSpans": [{ "scopeSpans": [{ "spans": spans }] }] });
+    server.post("/v1/traces", "application/json", body.to_string()).expect(200);
+    for function in [
+        "avg_over_time(duration)",
+        "histogram_over_time(duration)",
+        "quantile_over_time(duration, 0.5, 0.99)",
+    ] {
+        let query = format!("{{}} | {function} by(name)");
+        let asked =
+            [("q", &*query), ("start", "1767225600"), ("end", "1767225900"), ("step", "60")];
+        let answer = server.get("/tempo/api/metrics/query_range", &asked).expect(200);
+        let mut all = answer["series"].as_array().unwrap().iter();
+        assert!(all.all(|series| series["exemplars"][0].is_object()), "{query}: {answer}");
+        assert!(answer.to_string().contains(&format!("{:032x}", 2)), "{query}: {answer}");
+    }
+}

@@ -169,7 +169,8 @@ impl Metrics {
     pub(super) fn write_exemplar_search(
         &self,
         query: &mut Filter,
-        (keys, tests): (&KnownKeys, &[Test]),
+        keys: &KnownKeys,
+        tests: &[Test],
         targets: &ExemplarTargets,
     ) -> Translated<()> {
         let sides = targets.samples.iter().map(|it| self.target_terms(it, keys, tests));
@@ -181,8 +182,7 @@ impl Metrics {
         for attribute in self.by.iter().chain(self.measured()).filter(|it| !it.is_plain()) {
             query.step(attribute.step_to_read(&selected(attribute, keys, tests)?));
         }
-        // A sum gives no bound for its largest spans.
-        if let Function::Of("sum", of) = &self.function {
+        if let Some(of) = self.summand() {
             let value = Conditions(keys).number_of(of, tests, 0)?;
             query.step(format!("set summand.value = {value}"));
             query.step(format!("sort -summand.value | limit {}", targets.limit()));
@@ -190,20 +190,36 @@ impl Metrics {
         Ok(())
     }
 
-    /// Gives each sample the span that is nearest to it, or else the first, as its exemplar.
+    /// The attribute that a sum or a mean adds up. Its largest value explains the sample.
+    fn summand(&self) -> Option<&SpanAttribute> {
+        self.measured().filter(|_| matches!(self.function, Function::Of("sum" | "avg", _)))
+    }
+
+    /// Gives each sample its largest summand, or else the nearest span, as its exemplar. Returns
+    /// the samples without one, if the spans of the others have filled the search.
     pub(super) fn add_exemplars(
         &self,
         all: &mut [TempoSeries],
         targets: &ExemplarTargets,
         spans: &[Span],
-    ) {
+    ) -> Option<ExemplarTargets> {
+        let mut samples = Vec::new();
         for target in &targets.samples {
-            let distance = |it: &TempoExemplar| (it.value - target.height.value).abs();
+            let rank = |it: &TempoExemplar| match self.summand() {
+                Some(_) => -it.value,
+                None => (it.value - target.height.value).abs(),
+            };
             let found = spans.iter().filter_map(|span| self.exemplar(target, span));
             let exemplars = &mut all[target.place].exemplars;
-            exemplars.extend(found.min_by(|one, other| distance(one).total_cmp(&distance(other))));
+            match found.min_by(|one, other| rank(one).total_cmp(&rank(other))) {
+                Some(best) => exemplars.push(best),
+                None => samples.push(target.clone()),
+            }
             exemplars.sort_by_key(|it| it.time);
         }
+        let has_progress = (1..targets.samples.len()).contains(&samples.len());
+        (has_progress && spans.len() >= targets.limit())
+            .then_some(ExemplarTargets { time_ns: targets.time_ns, samples })
     }
 
     /// A span as an exemplar; none unless it counts in the series and explains the sample.

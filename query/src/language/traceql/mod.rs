@@ -247,20 +247,19 @@ impl TraceQl {
     ) -> Result<Query, QueryError> {
         self.query(keys, |query| {
             let Some(metrics) = &self.tree.metrics else { return Ok(()) };
-            metrics.write_exemplar_search(query, (keys, &self.tree.tests), targets)
+            metrics.write_exemplar_search(query, keys, &self.tree.tests, targets)
         })
     }
 
     /// Makes exemplars of the spans that a search has found, at most one for each of its samples.
+    /// Returns the samples that need another search.
     pub fn add_exemplars(
         &self,
         all: &mut [TempoSeries],
         targets: &ExemplarTargets,
         spans: &[Span],
-    ) {
-        if let Some(metrics) = &self.tree.metrics {
-            metrics.add_exemplars(all, targets, spans);
-        }
+    ) -> Option<ExemplarTargets> {
+        self.tree.metrics.as_ref()?.add_exemplars(all, targets, spans)
     }
 }
 

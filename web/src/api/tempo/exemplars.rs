@@ -1,5 +1,6 @@
 //! Searches for the exemplars of the series of a metrics query.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,8 @@ use crate::error::ApiError;
 
 /// The exemplars of an answer (the default of `max_exemplars` in Tempo).
 const EXEMPLARS_MAX: usize = 100;
+/// The searches for an answer.
+const SEARCHES_MAX: usize = 40;
 /// The time of all searches.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(5);
 
@@ -48,7 +51,9 @@ impl ExemplarSearch<'_> {
     }
 
     async fn add(&self, all: &mut [TempoSeries], wanted: usize) -> Result<(), ApiError> {
-        for targets in self.query.exemplar_targets(all, wanted) {
+        let mut searches = VecDeque::from(self.query.exemplar_targets(all, wanted));
+        for _ in 0..SEARCHES_MAX {
+            let Some(targets) = searches.pop_front() else { break };
             let query = self.query.clone();
             let keys = self.keys.clone();
             let own = targets.clone();
@@ -65,7 +70,7 @@ impl ExemplarSearch<'_> {
             };
             let search = (translated, range_of(step, 0), Order::Descending);
             self.call.search(search, targets.limit(), take).await?;
-            self.query.add_exemplars(all, &targets, &spans);
+            searches.extend(self.query.add_exemplars(all, &targets, &spans));
         }
         Ok(())
     }
