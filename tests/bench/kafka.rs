@@ -39,7 +39,7 @@ pub(crate) fn measure(seed: u64, core: Option<usize>) -> Table {
 
 fn cpu(lines: &[String], partitions: i32, core: Option<usize>) -> Duration {
     let mut kafka = Kafka::start(3, partitions);
-    kafka.set_codec("lz4");
+    kafka.new_producer("lz4");
     let brokers = kafka.mock.bootstrap_servers().replace(',', "', '");
     let settings = format!("kafka = ['{brokers}']\nkafka_topics = ['logs']");
     let program = Program::start(&settings, core).expect("the program starts");

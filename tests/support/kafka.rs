@@ -33,8 +33,8 @@ impl Kafka {
         Kafka { producer: producer(&mock.bootstrap_servers(), "none"), mock, partitions }
     }
 
-    /// Compresses the following messages.
-    pub fn set_codec(&mut self, codec: &str) {
+    /// Replaces the producer with one that compresses with this codec.
+    pub fn new_producer(&mut self, codec: &str) {
         self.producer = producer(&self.mock.bootstrap_servers(), codec);
     }
 

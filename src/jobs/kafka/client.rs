@@ -209,6 +209,7 @@ impl Client {
                 let name = topic.name();
                 if topic.error().is_some_and(|error| error != UNKNOWN) {
                     listing.withheld.insert(name.to_owned());
+                    continue;
                 }
                 for partition in topic.partitions() {
                     let id = PartitionId { topic: name.to_owned(), partition: partition.id() };
@@ -225,7 +226,7 @@ impl Client {
         // As times, these two offsets mean the ends (Kafka protocol guide, "ListOffsets").
         let ask = |end| {
             let found = self.0.offsets_for_times(list(ids.iter().map(|id| (*id, end))), wait);
-            found.map(|it| entries(&it)).map_err(|it| format!("cannot list the offsets: {it}"))
+            found.map(|it| entries(&it)).map_err(|it| format!("no leader lists the offsets ({it})"))
         };
         let starts = ask(Offset::Beginning)?;
         let ends = ask(Offset::End)?.into_iter();

@@ -130,6 +130,12 @@ impl KafkaJob {
         self.log(kind, problem);
     }
 
+    /// Shows a rare event in the status, and logs it even if another was logged lately.
+    pub(super) fn warn_each_time(&self, problem: &str) {
+        (self.report)(&self.settings.tenant, problem);
+        tracing::warn!("Kafka: {problem}");
+    }
+
     /// Logs a problem, unless one of its kind was logged lately.
     pub(super) fn log(&self, kind: &'static str, problem: &str) {
         let mut logged = self.logged.lock();

@@ -185,7 +185,7 @@ impl Reader {
                      reading on at {}",
                     lost.end, lost.start
                 );
-                self.job.warn("loss", &problem);
+                self.job.warn_each_time(&problem);
             }
             doubted.extend(position.needs_bounds(earlier).then_some(id));
         }
@@ -284,7 +284,11 @@ impl Reader {
         let leaders = self.control.list(topics)?.leaders;
         let ranges = Vec::from_iter(claim.ranges.iter().filter(|it| leaders.contains_key(&it.0)));
         let ids = Vec::from_iter(ranges.iter().map(|(id, _)| id));
-        if let Some(id) = ids.iter().find(|id| leaders[**id].is_none()) {
+        // A topic is missing only when the planner has also given it up.
+        let is_awaited = |id: &PartitionId| {
+            leaders.get(id).map_or(self.positions.contains_key(id), Option::is_none)
+        };
+        if let Some((id, _)) = claim.ranges.iter().find(|(id, _)| is_awaited(id)) {
             return Err(format!("{id} has no leader"));
         }
         let bounds = self.control.bounds(&ids, REQUEST_TIMEOUT)?;

@@ -26,7 +26,7 @@ fn each_message_is_stored_once_across_crashes() {
     let mut kafka = Kafka::start(3, 4);
     let mut server = reading(&kafka);
     for (round, codec) in (0..).zip(["none", "gzip", "snappy", "lz4", "zstd"]) {
-        kafka.set_codec(codec);
+        kafka.new_producer(codec);
         kafka.produce(400 * round..400 * (round + 1));
         poll("a batch", || (counted(&server, "received", "kafka") > 0).then_some(()));
         server.kill();
@@ -93,7 +93,7 @@ fn the_claim_of_a_released_version_is_finished() {
 
 #[test]
 fn a_broker_that_goes_away_stops_only_its_partitions() {
-    let kafka = Kafka::start(2, 2);
+    let mut kafka = Kafka::start(2, 2);
     kafka.mock.partition_leader("logs", 0, Some(1)).unwrap();
     kafka.mock.partition_leader("logs", 1, Some(2)).unwrap();
     kafka.produce(0..20);
@@ -105,6 +105,8 @@ fn a_broker_that_goes_away_stops_only_its_partitions() {
     assert_each_is_stored_once(&server.url(), 0..20);
     kafka.mock.broker_down(1).unwrap();
     kafka.mock.partition_leader("logs", 0, Some(2)).unwrap();
+    // The old producer would wait a minute for the old leader.
+    kafka.new_producer("none");
     kafka.produce(20..40);
     assert_each_is_stored_once(&server.url(), 0..40);
 }
