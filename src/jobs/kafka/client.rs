@@ -56,7 +56,7 @@ pub(super) type Leaders = BTreeMap<PartitionId, Option<i32>>;
 pub(super) struct Listing {
     pub(super) leaders: Leaders,
     /// The topics that may exist, but for which the brokers answer with an error.
-    pub(super) withheld: BTreeSet<String>,
+    pub(super) withheld: BTreeMap<String, Code>,
 }
 
 /// Receives the callbacks of a client during its polls.
@@ -207,8 +207,8 @@ impl Client {
             })?;
             for topic in found.topics() {
                 let name = topic.name();
-                if topic.error().is_some_and(|error| error != UNKNOWN) {
-                    listing.withheld.insert(name.to_owned());
+                if let Some(error) = topic.error().filter(|error| *error != UNKNOWN) {
+                    listing.withheld.insert(name.to_owned(), error.into());
                     continue;
                 }
                 for partition in topic.partitions() {

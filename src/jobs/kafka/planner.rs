@@ -118,8 +118,12 @@ impl Planner {
             if missing.is_pattern() {
                 self.job.warn("topic", &format!("no topic that this user may see matches {text}"));
             } else {
-                let problem =
-                    format!("the topic {text:?} does not exist, or this user may not see it");
+                let problem = match self.listing.withheld.get(text) {
+                    Some(error) => format!("the topic {text:?} cannot be read: {error}"),
+                    None => {
+                        format!("the topic {text:?} does not exist, or this user may not see it")
+                    }
+                };
                 self.job.fail("topic", &problem);
                 self.listed = None;
             }
@@ -181,7 +185,7 @@ impl Planner {
             for entry in &settings.topics {
                 let mut partitions =
                     self.listing.leaders.keys().filter(|id| entry.matches(&id.topic));
-                let is_withheld = self.listing.withheld.iter().any(|topic| entry.matches(topic));
+                let is_withheld = self.listing.withheld.keys().any(|topic| entry.matches(topic));
                 if !is_withheld && partitions.all(|id| offsets.get(id).is_some()) {
                     offsets.started.insert(entry.text.clone());
                 }

@@ -21,6 +21,8 @@ const BATCH_BYTES: usize = 8 << 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The time between two tries to repeat a claimed batch. The reader reads on meanwhile.
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
+/// A claimed batch waits so long for a missing topic. Without it, the rest may be stored twice.
+const MISSING_TOPIC_WAIT: Duration = Duration::from_secs(120);
 
 /// A fetch has stalled if it stands at another offset than the end of its partition for so many
 /// batches that have room. A full batch and a busy store do not count.
@@ -47,6 +49,8 @@ pub(super) struct Reader {
     positions: BTreeMap<PartitionId, Position>,
     /// When to look for claims that a crash or another node has left.
     recovery_due: Option<Instant>,
+    /// Since when each try to repeat them has failed.
+    recovery_failed: Option<Instant>,
     /// The claim of a stored batch, until it is removed.
     finished: Option<String>,
 }
@@ -58,8 +62,16 @@ impl Reader {
         control: Arc<Client>,
         stop: CancellationToken,
     ) -> Reader {
-        let positions = BTreeMap::new();
-        Reader { job, fetching, control, stop, positions, recovery_due: None, finished: None }
+        Reader {
+            job,
+            fetching,
+            control,
+            stop,
+            positions: BTreeMap::new(),
+            recovery_due: None,
+            recovery_failed: None,
+            finished: None,
+        }
     }
 
     /// Reads until the stop. After a failure, it begins again at the saved offsets.
@@ -272,7 +284,11 @@ impl Reader {
             {
                 self.job.fail("claim", &format!("cannot repeat an unfinished batch: {error}"));
                 self.recovery_due = Some(Instant::now() + RECOVERY_INTERVAL);
+                self.recovery_failed.get_or_insert_with(Instant::now);
             }
+        }
+        if self.recovery_due.is_none() {
+            self.recovery_failed = None;
         }
         Ok(())
     }
@@ -284,9 +300,10 @@ impl Reader {
         let leaders = self.control.list(topics)?.leaders;
         let ranges = Vec::from_iter(claim.ranges.iter().filter(|it| leaders.contains_key(&it.0)));
         let ids = Vec::from_iter(ranges.iter().map(|(id, _)| id));
-        // A topic is missing only when the planner has also given it up.
-        let is_awaited = |id: &PartitionId| {
-            leaders.get(id).map_or(self.positions.contains_key(id), Option::is_none)
+        let is_patient = self.recovery_failed.is_none_or(|it| it.elapsed() < MISSING_TOPIC_WAIT);
+        let is_awaited = |id: &PartitionId| match leaders.get(id) {
+            Some(leader) => leader.is_none(),
+            None => is_patient || self.positions.contains_key(id),
         };
         if let Some((id, _)) = claim.ranges.iter().find(|(id, _)| is_awaited(id)) {
             return Err(format!("{id} has no leader"));

@@ -48,28 +48,38 @@ fn each_message_is_stored_once_across_crashes() {
 fn a_claimed_batch_is_stored_once_whether_or_not_it_was_stored_before_the_crash() {
     let kafka = Kafka::start(2, 4);
     kafka.produce(0..40);
+    kafka.send("more", "order 40");
     let mut server = Server::start();
     let path = document(&server, "needle", "group");
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     let range = |it| json!([{ "topic": "logs", "partition": it }, { "start": 0, "end": 5 }]);
+    let more = json!([{ "topic": "more", "partition": 0 }, { "start": 0, "end": 1 }]);
     let checkpoint = json!({ "next": 5, "history": "" });
     let mut offsets = json!({
         "group": "needle",
         "started": ["logs"],
-        "topics": { "logs": { "0": checkpoint, "2": checkpoint } },
+        "topics": {
+            "logs": { "0": checkpoint, "2": checkpoint },
+            "more": { "0": { "next": 1, "history": "" } },
+        },
     });
-    for repeated in [0, 10] {
+    for repeated in [0, 11] {
         server.kill();
         offsets["claims"] =
-            json!([{ "id": "a", "ranges": [range(0), range(2)], "is_released": false }]);
+            json!([{ "id": "a", "ranges": [range(0), range(2), more], "is_released": false }]);
         fs::write(&path, offsets.to_string()).unwrap();
-        server.start_again_with(&[&kafka.flag(), "--kafka-topics=logs"]);
+        // The batch stays whole while one of its topics is missing for a moment.
+        let error = RDKafkaRespErr::RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+        kafka.mock.topic_error("more", error).unwrap();
+        server.start_again_with(&[&kafka.flag(), "--kafka-topics=logs,more"]);
+        server.process().wait_for_text("cannot repeat an unfinished batch");
+        kafka.mock.topic_error("more", RDKafkaRespErr::RD_KAFKA_RESP_ERR_NO_ERROR).unwrap();
         kafka.assert_committed(40);
         offsets = poll("the end of the claim", || {
             let offsets: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
             (offsets["claims"] == json!([])).then_some(offsets)
         });
-        assert_each_is_stored_once(&server.url(), 0..40);
+        assert_each_is_stored_once(&server.url(), 0..41);
         assert_eq!(counted(&server, "deduplicated", "kafka"), repeated);
     }
 }
