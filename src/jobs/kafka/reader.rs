@@ -306,7 +306,7 @@ impl Reader {
             None => is_patient || self.positions.contains_key(id),
         };
         if let Some((id, _)) = claim.ranges.iter().find(|(id, _)| is_awaited(id)) {
-            return Err(format!("{id} has no leader"));
+            return Err(format!("{id} is missing, or has no leader"));
         }
         let bounds = self.control.bounds(&ids, REQUEST_TIMEOUT)?;
         let mut wanted = BTreeMap::new();
@@ -317,6 +317,11 @@ impl Reader {
         let mut read = Probe::new(&self.job, &self.stop)?.read(wanted)?;
         let runs = ids.iter().map(|id| run_of(id, read.remove(*id).unwrap_or_default()));
         self.store(claim, &Vec::from_iter(runs))?;
+        if ranges.len() < claim.ranges.len() {
+            self.job.warn_each_time(
+                "a topic of an unfinished batch is missing: its other messages may be stored twice",
+            );
+        }
         for (id, range) in &ranges {
             self.job.count_expired(id, bounds[id].start.min(range.end) - range.start);
         }
