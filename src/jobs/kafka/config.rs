@@ -218,17 +218,41 @@ fn set_sasl(
 fn set_tls(client: &mut ClientConfig, settings: &Settings) -> Result<bool, String> {
     let Settings { kafka_tls, kafka_ca, kafka_cert, kafka_key, .. } = settings;
     if let Some(path) = kafka_ca {
-        client.set("ssl.ca.pem", certificates(path)?);
+        let trusted = trust(client, &certificates(path)?);
+        trusted.map_err(|error| format!("--kafka-ca cannot be used: {error}"))?;
     }
     match (kafka_cert, kafka_key) {
         (None, None) => {}
         (Some(certificate), Some(key)) => {
-            client.set("ssl.certificate.pem", certificates(certificate)?);
+            client.set("ssl.certificate.pem", pem("CERTIFICATE", &certificates(certificate)?));
             client.set("ssl.key.pem", read_secret(key)?);
         }
         _ => return Err("a client certificate needs both --kafka-cert and --kafka-key".to_owned()),
     }
     Ok(*kafka_tls || kafka_ca.is_some() || kafka_cert.is_some())
+}
+
+/// Makes the client trust these CAs. OpenSSL ends a chain at an intermediate one only if that is
+/// marked as trusted (`openssl-verification-options`, "Trust Anchors"). librdkafka keeps such marks
+/// only from a file, and a container may have no folder for one.
+#[cfg(target_os = "linux")]
+fn trust(client: &mut ClientConfig, authorities: &[CertificateDer<'_>]) -> std::io::Result<()> {
+    use std::os::fd::IntoRawFd as _;
+    /// What `openssl x509 -addtrust serverAuth` appends to a certificate.
+    const MARK: &[u8] = b"\x30\x0c\x30\x0a\x06\x08\x2b\x06\x01\x05\x05\x07\x03\x01";
+    let marked = authorities.iter().map(|it| CertificateDer::from([&it[..], MARK].concat()));
+    let file = rustix::fs::memfd_create("kafka-ca", rustix::fs::MemfdFlags::CLOEXEC)?;
+    // The file stays open, because each new client reads it.
+    let path = format!("/proc/self/fd/{}", file.into_raw_fd());
+    client.set("ssl.ca.location", &path);
+    std::fs::write(path, pem("TRUSTED CERTIFICATE", &Vec::from_iter(marked)))
+}
+
+/// Makes the client trust the root certificates among these.
+#[cfg(not(target_os = "linux"))]
+fn trust(client: &mut ClientConfig, authorities: &[CertificateDer<'_>]) -> std::io::Result<()> {
+    client.set("ssl.ca.pem", pem("CERTIFICATE", authorities));
+    Ok(())
 }
 
 /// Gives the client the CAs of the system, unless it has some. The linked OpenSSL knows none.
@@ -237,23 +261,25 @@ fn trust_the_system(client: &mut ClientConfig) {
     let has_ca = client.get("ssl.ca.pem").or(client.get("ssl.ca.location")).is_some();
     if protocol.ends_with("ssl") && !has_ca {
         let found = rustls_native_certs::load_native_certs().certs;
-        client.extend((!found.is_empty()).then(|| ("ssl.ca.pem".to_owned(), pem(&found))));
+        client.extend(
+            (!found.is_empty()).then(|| ("ssl.ca.pem".to_owned(), pem("CERTIFICATE", &found))),
+        );
     }
 }
 
-fn certificates(path: &Path) -> Result<String, String> {
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let text = read_secret(path)?;
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     match read.map_err(|error| format!("cannot read {}: {error}", path.display()))?.as_slice() {
         [] => Err(format!("{} has no certificate in PEM", path.display())),
-        certificates => Ok(pem(certificates)),
+        certificates => Ok(certificates.to_vec()),
     }
 }
 
-fn pem(certificates: &[CertificateDer<'_>]) -> String {
+fn pem(label: &str, certificates: &[CertificateDer<'_>]) -> String {
     let blocks = certificates.iter().map(|certificate| {
         let lines = String::from_iter(certificate.chunks(48).map(|it| STANDARD.encode(it) + "\n"));
-        format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
+        format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
     });
     blocks.collect()
 }

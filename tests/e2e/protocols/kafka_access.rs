@@ -5,14 +5,41 @@ use std::fs;
 use std::process::Command;
 
 use needle_test_support::kafka::{Kafka, assert_each_is_stored_once};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 use crate::encrypted::Authority;
 use crate::harness::{Process, needle, repository, run, stdout_of};
 use crate::otlp::configured;
 
+/// Gives the server a certificate of an intermediate CA, and writes `root.pem` and `issuer.pem`.
+fn issue_by_intermediate(authority: &Authority) {
+    let key = || KeyPair::generate().unwrap();
+    let named = |name: &str| {
+        let mut parameters = CertificateParams::default();
+        parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters
+    };
+    let root = CertifiedIssuer::self_signed(named("root"), key()).unwrap();
+    let issuer = CertifiedIssuer::signed_by(named("issuer"), key(), &root).unwrap();
+    let own = key();
+    let server = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    for (file, text) in [
+        ("root.pem", root.pem()),
+        ("issuer.pem", issuer.pem()),
+        ("server.pem", server.signed_by(&own, &issuer).unwrap().pem() + &issuer.pem()),
+        ("server.key", own.serialize_pem()),
+    ] {
+        fs::write(authority.path(file), text).unwrap();
+    }
+}
+
 #[test]
 fn tls_and_each_mechanism_of_sasl_work() {
     let authority = Authority::new();
+    issue_by_intermediate(&authority);
+    let trust = |file| fs::copy(authority.path(file), authority.path("trusted.pem")).unwrap();
+    trust("root.pem");
     let kafka = Kafka::start(1, 1);
     kafka.produce(0..5);
     let mut script = Command::new("python3");
@@ -24,7 +51,7 @@ fn tls_and_each_mechanism_of_sasl_work() {
         configured(&format!(
             "kafka = ['{}']\nkafka_topics = ['logs']\nkafka_sasl = '{mechanism}'\n\
              kafka_user = 'needle'\nkafka_password_file = '{folder}/password'\n\
-             kafka_ca = '{folder}/ca.pem'\nkafka_cert = '{folder}/client.pem'\n\
+             kafka_ca = '{folder}/trusted.pem'\nkafka_cert = '{folder}/client.pem'\n\
              kafka_key = '{folder}/client.key'\n[kafka_properties]\n{properties}",
             proxy.address("kafka"),
             folder = authority.path("").display(),
@@ -46,6 +73,15 @@ fn tls_and_each_mechanism_of_sasl_work() {
     assert!(server.search("*").is_empty());
     fs::write(authority.path("password"), "token\n").unwrap();
     assert_each_is_stored_once(&server.url(), 0..5);
+
+    trust("ca.pem");
+    let (_file, server) = start("plain", "secret", "");
+    server.process().wait_for_text("certificate verify failed");
+    if cfg!(target_os = "linux") {
+        trust("issuer.pem");
+        let (_file, server) = start("plain", "secret", "");
+        assert_each_is_stored_once(&server.url(), 0..5);
+    }
 }
 
 #[test]
