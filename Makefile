@@ -2,7 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
-.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-pages bench-peers bench-redaction bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
+.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -61,7 +61,7 @@ test: system-tools ## lints and tests; installs what is missing; IN=storage or I
 ifeq ($(origin SEED),file)
 soak: SEED := $(shell date +%Y%m%d)
 endif
-soak: system-tools ## random campaigns and long tests; DURATION=120 seconds for each campaign, SEED=the date, IN=suite ONLY=text
+soak: system-tools ## random campaigns, long tests, and MINUTES=60 as in production (IN=production, PROGRAM=file); DURATION=120 seconds for each campaign, SEED=the date, IN=suite ONLY=text
 	@echo "SEED=$(SEED)"
 	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
 
@@ -98,9 +98,13 @@ docs: tools ## generates the pages of settings and metrics, the sample settings,
 readme: tools build ## takes the screenshot and the terminal output of the README from the demo
 	node web/ui/e2e/readme.mjs "$(DEV_PROGRAM)"
 
-bench: ## cost of a record and of queries beside a floor; RECORDS=2000000 SPANS=2400000 SEED=1 TIMES=10 DATA=folder; BASE=file names what is worse than in that program, PROGRAM=file is the new one
+# The flag $(2) with the variable $(1), unless that has the default of this file.
+flag_if_given = $(if $(filter file,$(origin $(1))),,$(2) $($(1)))
+
+bench: ## measures and writes the tables of docs/performance.md; with other RECORDS, SPANS or SEED it only prints; BASE=file names what is worse than in that program, PROGRAM=file is the new one
 ifeq ($(BASE)$(PROGRAM),)
-	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --times $(TIMES) --data "$(DATA)"
+	@$(CARGO) bench --bench figures -- --manual . --seed $(SEED) \
+		$(call flag_if_given,RECORDS,--records) $(call flag_if_given,SPANS,--spans)
 else
 	@sh tests/bench/check-programs.sh "$(BASE)" "$(PROGRAM)" "$(TARGET_DIR)/$(if $(PROGRAM),debug,release)/needle"
 	@$(if $(PROGRAM),$(DEV) $(CARGO) test --workspace --locked,$(CARGO) bench) --bench figures -- \
@@ -129,8 +133,11 @@ bench-journeys: ## cost of a journey among RECORDS logs and SPANS spans, and of 
 bench-kafka: ## cost of the same messages in 200 partitions and in 4
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --kafka
 
-bench-lines: ## cost and size of text lines beside deflate, and their cost through other protocols
+bench-lines: ## cost and size of text and JSON lines beside deflate, and their cost through other protocols
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --lines --data "$(DATA)"
+
+bench-otlp: ## all figures of RECORDS logs and SPANS spans: ingest, each query, restarts, a crash, bytes by column
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --otlp
 
 bench-pages: ## queries that read all of RECORDS logs and SPANS spans, and of TIMES=10 as many, on one core and on all
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --pages --times $(TIMES)
@@ -143,6 +150,9 @@ bench-peers: ## the same records and questions for needle, DuckDB and ClickHouse
 
 bench-redaction: ## cost of --redact beside the same records without it
 	@$(CARGO) bench --bench figures -- --records $(RECORDS) --seed $(SEED) --redaction
+
+bench-relations: ## cost of relations beside the service graph and beside one journey
+	@$(CARGO) bench --bench figures -- --records $(RECORDS) --spans $(SPANS) --seed $(SEED) --relations
 
 bench-replay: ## time until a start with a log of LOG_MB accepts, and until all of it is found
 	@LOG_MB=$(or $(LOG_MB),1000) $(CARGO) test --release --test fault_injection -- --include-ignored --nocapture long_log

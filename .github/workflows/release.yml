@@ -1,4 +1,6 @@
 # Builds and tests the packages and the image of a tag, and publishes them only if all tests pass.
+# A skipped package test fails its job. The tests with public data are not selected, because the
+# repository does not hold the data.
 # deploy/README.md lists the variables and secrets.
 name: release
 
@@ -31,7 +33,7 @@ jobs:
     needs: version
     uses: ./.github/workflows/test.yml
 
-  packages:
+  packages-linux:
     needs: version
     strategy:
       matrix:
@@ -40,6 +42,9 @@ jobs:
           - { architecture: aarch64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
+    env:
+      # The build and the tests then share one copy of Zig.
+      CARGO_TARGET_DIR: target
     container:
       # Debian has Chromium for both processors.
       image: rust:1.95-bookworm
@@ -59,10 +64,46 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends chromium lintian man-db python3-venv systemd
       - run: make dist DIST=dist
-      - run: sh tests/packages/run.sh dist
+      - run: NO_SKIPS=1 sh tests/packages/run.sh dist -m "not public_data"
       - uses: actions/upload-artifact@v4
         with:
-          name: packages-${{ matrix.architecture }}
+          name: packages-linux-${{ matrix.architecture }}
+          path: dist
+          if-no-files-found: error
+
+  # The images have Xcode, rustup, Perl and Google Chrome (actions/runner-images, images/macos).
+  packages-macos:
+    needs: version
+    strategy:
+      matrix:
+        include:
+          # This runner has 7 GB of memory, and a link with fat LTO needs as much.
+          - { architecture: aarch64, runner: macos-15, lto: thin }
+          - { architecture: x86_64, runner: macos-15-intel, lto: fat }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 240
+    env:
+      CARGO_PROFILE_DIST_LTO: ${{ matrix.lto }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Install Rust
+        run: |
+          version=$(cat .config/ci-toolchain)
+          rustup toolchain install "$version" --profile minimal
+          echo "RUSTUP_TOOLCHAIN=$version" >>"$GITHUB_ENV"
+      - run: make dist DIST=dist
+      - run: NO_SKIPS=1 sh tests/packages/run.sh dist -m "not public_data"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages-macos-${{ matrix.architecture }}
           path: dist
           if-no-files-found: error
 
@@ -91,7 +132,7 @@ jobs:
           retention-days: 7
 
   publish-packages:
-    needs: [test, packages, image]
+    needs: [version, test, packages-linux, packages-macos, image]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -116,7 +157,7 @@ jobs:
             needle* SHA256SUMS
 
   publish-image:
-    needs: [test, packages, image]
+    needs: [version, test, packages-linux, packages-macos, image]
     if: vars.IMAGE_REGISTRY != '' && vars.IMAGE_NAME != ''
     runs-on: ubuntu-24.04
     steps:

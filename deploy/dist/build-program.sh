@@ -1,33 +1,57 @@
 #!/bin/sh
-# Builds the program for the packages, and prints its path. Zig links it against an old glibc, so
-# that it runs on older systems than the one that builds it.
+# Builds the program for the packages, and prints its path. The program also runs on older systems
+# than the one that builds it.
 set -eu
 CDPATH='' cd "$(dirname "$0")/../.."
 
 glibc=2.28
-triple=$(uname -m)-unknown-linux-gnu
+# The oldest version for Apple silicon (The rustc book, "*-apple-darwin").
+macos=11.0
 
-if [ "$(uname -s)" != Linux ]; then
-    echo "error: packages are built on Linux only: use 'make install' on this system" >&2
+# Zig links the program against an old glibc.
+build_for_linux() {
+    triple=$(uname -m)-unknown-linux-gnu
+    venv=$(sh deploy/dist/venv.sh zigbuild-venv deploy/dist/requirements.txt)
+
+    # cargo-zigbuild names its compiler in a variable of the target. The `configure` of librdkafka
+    # reads only CC, and would otherwise use the headers of this machine's glibc.
+    export CC="$venv/zig-cc"
+    printf '#!/bin/sh\nexec cargo-zigbuild zig cc -- -target %s "$@"\n' \
+        "$(uname -m)-linux-gnu.$glibc" >"$CC"
+    chmod +x "$CC"
+    # OpenSSL has functions for AVX-512, which it calls only if the CPU has that. Zig turns their
+    # registers off for the whole file.
+    export CFLAGS_x86_64_unknown_linux_gnu=-mevex512
+
+    # cargo-zigbuild starts Zig as `python3 -m ziglang`, and reads the version of glibc from the end
+    # of the target's name.
+    PATH="$venv/bin:$PATH" cargo-zigbuild zigbuild --locked --profile dist -p needle \
+        --target "$triple.$glibc" --target-dir "$target"
+}
+
+# The `configure` of librdkafka may find Homebrew's OpenSSL and zstd, which does no harm: the
+# bundled headers come first, and only librdkafka.a is linked (rdkafka-sys, build.rs).
+#
+# Apple silicon runs only signed code. The linker adds an ad hoc signature, and rustc strips with
+# its own objcopy (rustc_codegen_ssa, back/link.rs), which writes a new one.
+build_for_macos() {
+    triple=$(rustc --print host-tuple)
+    # rustc and Xcode's compiler both read this variable (the same page of the rustc book).
+    MACOSX_DEPLOYMENT_TARGET=$macos cargo build --locked --profile dist -p needle \
+        --target "$triple" --target-dir "$target"
+}
+
+target=${CARGO_TARGET_DIR:-target}
+mkdir -p "$target"
+target=$(CDPATH='' cd "$target" && pwd)
+
+case $(uname -s) in
+Linux) build_for_linux >&2 ;;
+Darwin) build_for_macos >&2 ;;
+*)
+    echo "error: packages are built on Linux and macOS only: use 'make install' on this system" >&2
     exit 1
-fi
-
-venv=$(sh deploy/dist/venv.sh zigbuild-venv deploy/dist/requirements.txt)
-target=$(dirname "$venv")
-
-# cargo-zigbuild names its compiler in a variable of the target. The `configure` of librdkafka reads
-# only CC, and would otherwise use the headers of this machine's glibc.
-export CC="$venv/zig-cc"
-printf '#!/bin/sh\nexec cargo-zigbuild zig cc -- -target %s "$@"\n' \
-    "$(uname -m)-linux-gnu.$glibc" >"$CC"
-chmod +x "$CC"
-# OpenSSL has functions for AVX-512, which it calls only if the CPU has that. Zig turns their
-# registers off for the whole file.
-export CFLAGS_x86_64_unknown_linux_gnu=-mevex512
-
-# cargo-zigbuild starts Zig as `python3 -m ziglang`, and reads the version of glibc from the end of
-# the target's name.
-PATH="$venv/bin:$PATH" cargo-zigbuild zigbuild --locked --profile dist -p needle \
-    --target "$triple.$glibc" --target-dir "$target" >&2
+    ;;
+esac
 
 printf '%s\n' "$target/$triple/dist/needle"

@@ -74,7 +74,7 @@ def _control_files(release: Release, data: Tree) -> Tree:
 
 def _control(release: Release, data: Tree) -> File:
     needs = release.requirements
-    depends = [f"libc6 (>= {needs.glibc})"]
+    depends = [f"libc6 (>= {needs.version})"]
     if LIBGCC in needs.libraries:
         depends.append("libgcc-s1 | libgcc1")
     # Each file is rounded up, and a folder counts as 1 KiB (deb-substvars(5), Installed-Size).

@@ -6,9 +6,9 @@ Layouts and constants are those of elf(5) and glibc's elf.h, for 64 bits and lit
 import re
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from errors import PackageError
+from requirements import Requirements, System
 
 MAGIC = b"\x7fELF"
 CLASS_64_LITTLE_ENDIAN = b"\x02\x01"
@@ -37,19 +37,8 @@ GLIBC_LIBRARIES = {
 LIBGCC = "libgcc_s.so.1"
 
 
-@dataclass(frozen=True)
-class Requirements:
-    """The processor, the shared libraries and the oldest glibc that a program runs with."""
-
-    architecture: str
-    libraries: list[str]
-    glibc: str
-
-
 def read_requirements(image: bytes) -> Requirements:
     """Read the requirements, and refuse those that a package cannot state."""
-    if not image.startswith(MAGIC):
-        raise PackageError("not a Linux program (ELF): pass a built needle")
     try:
         (machine,) = struct.unpack_from("<H", image, 18)
         if image[4:6] != CLASS_64_LITTLE_ENDIAN or machine not in MACHINES:
@@ -66,7 +55,7 @@ def read_requirements(image: bytes) -> Requirements:
             f"needs {', '.join(unknown)}: pass a needle that needs only glibc and libgcc"
         )
     major, minor = max(releases)
-    return Requirements(MACHINES[machine], libraries, f"{major}.{minor}")
+    return Requirements(System.LINUX, MACHINES[machine], libraries, f"{major}.{minor}")
 
 
 def _glibc_release(version: str) -> tuple[int, int]:

@@ -1,4 +1,4 @@
-"""Packs a built needle as .tar.gz, .deb and Python wheel, and lists them in SHA256SUMS."""
+"""Packs a built needle as .tar.gz, Python wheel and (on Linux) .deb, and writes SHA256SUMS."""
 
 import argparse
 import hashlib
@@ -14,6 +14,7 @@ import tarball
 import wheel
 from errors import PackageError
 from release import Release, read_release
+from requirements import System
 
 
 def main() -> None:
@@ -23,7 +24,7 @@ def main() -> None:
     parser.add_argument("--out", required=True, type=_path, help="folder for the packages")
     arguments = parser.parse_args()
     try:
-        _write_packages(read_release(arguments.program), arguments.out)
+        write_packages(read_release(arguments.program), arguments.out)
     except (PackageError, OSError, subprocess.TimeoutExpired) as error:
         sys.exit(f"error: {error}")
 
@@ -34,16 +35,20 @@ def _path(text: str) -> Path:
     return Path(text).expanduser()
 
 
-def _write_packages(release: Release, out: Path) -> None:
+def write_packages(release: Release, out: Path) -> None:
+    """Write the packages for the system of the program, and their checksums."""
     if out.exists() and not out.is_dir():
         raise PackageError(f"{out}: not a folder: choose another place for the packages")
     out.mkdir(parents=True, exist_ok=True)
+    builders = [tarball.build, wheel.build]
+    if release.requirements.system is System.LINUX:
+        builders.append(deb.build)
     sums = {}
-    for build in (tarball.build, deb.build, wheel.build):
+    for build in builders:
         name, content = build(release)
         _replace(out / name, content)
         sums[name] = hashlib.sha256(content).hexdigest()
-    # An earlier wheel of this version may name another glibc, and pip could prefer it.
+    # An earlier wheel of this version may name another glibc or macOS, and pip could prefer it.
     for path in out.glob(wheel.name_pattern(release)):
         if path.name not in sums:
             path.unlink()

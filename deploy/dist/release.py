@@ -9,9 +9,11 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+import elf
+import macho
 from archive import EXECUTABLE, File, Tree
-from elf import Requirements, read_requirements
 from errors import PackageError
+from requirements import Requirements
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 NOTICES = "deploy/licenses/notices.txt"
@@ -63,9 +65,8 @@ def licenses() -> Tree:
 
 def manual() -> Tree:
     """Read the README, the changelog and the manual. A link to any other file becomes text."""
-    pages = [
-        path for path in REPOSITORY.glob("docs/**/*") if path.suffix in (".md", ".png", ".svg")
-    ]
+    suffixes = (".md", ".png", ".sql", ".svg")
+    pages = [path for path in REPOSITORY.glob("docs/**/*") if path.suffix in suffixes]
     paths = {"README.md", "CHANGELOG.md", *(str(page.relative_to(REPOSITORY)) for page in pages)}
     return {path: _page(path, paths) if path.endswith(".md") else source(path) for path in paths}
 
@@ -83,11 +84,12 @@ def _inspect(program: Path, timestamp: int) -> Release:
         problem = "not a file" if program.exists() else "no such file"
         raise PackageError(f"{problem}: pass a built needle, or run `make dist` without PROGRAM")
     image = program.read_bytes()
-    requirements = read_requirements(image)
-    if requirements.architecture != platform.machine():
+    requirements = _requirements(image)
+    this_machine = (platform.system(), platform.machine())
+    if (requirements.system.value, requirements.architecture) != this_machine:
         raise PackageError(
             "cannot run here to write its manual pages: "
-            f"make the packages on {requirements.architecture}"
+            f"make the packages on {requirements.describe()}"
         )
     if not os.access(program, os.X_OK):
         raise PackageError("not executable: run `chmod +x` on it")
@@ -99,6 +101,14 @@ def _inspect(program: Path, timestamp: int) -> Release:
             file=sys.stderr,
         )
     return Release(version, requirements, File(image, EXECUTABLE), _share(program), timestamp)
+
+
+def _requirements(image: bytes) -> Requirements:
+    if image.startswith(elf.MAGIC):
+        return elf.read_requirements(image)
+    if image.startswith(macho.MAGIC):
+        return macho.read_requirements(image)
+    raise PackageError("not a Linux or macOS program for one processor: pass a built needle")
 
 
 def _version(program: Path) -> str:

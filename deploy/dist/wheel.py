@@ -12,17 +12,18 @@ import zipfile
 
 from archive import File, Tree, below
 from release import DESCRIPTION, SUMMARY, Release, licenses
+from requirements import Requirements, System
 
 # On PyPI, `needle` is another project.
 DISTRIBUTION = "needle-logs"
+PLATFORMS = {System.LINUX: "manylinux", System.MACOS: "macosx"}
+CLASSIFIERS = {System.LINUX: "POSIX :: Linux", System.MACOS: "MacOS"}
 
 
 def build(release: Release) -> tuple[str, bytes]:
     """Return the name and the content of the file."""
     stem = _stem(release)
-    needs = release.requirements
-    # manylinux_X_Y promises to work with glibc X.Y and newer (PEP 600).
-    tag = f"py3-none-manylinux_{needs.glibc.replace('.', '_')}_{needs.architecture}"
+    tag = _tag(release.requirements, _system_version(release.requirements))
     header = f"Wheel-Version: 1.0\nGenerator: needle\nRoot-Is-Purelib: false\nTag: {tag}\n"
     tree = {
         # Installers move `scripts` to the environment's `bin`, and `data` to its prefix.
@@ -39,8 +40,21 @@ def build(release: Release) -> tuple[str, bytes]:
 
 
 def name_pattern(release: Release) -> str:
-    """Return a glob for the wheels of this version and processor, with any glibc."""
-    return f"{_stem(release)}-py3-none-manylinux_*_{release.requirements.architecture}.whl"
+    """Return a glob for the wheels of this version and processor, with any glibc or macOS."""
+    return f"{_stem(release)}-{_tag(release.requirements, '*')}.whl"
+
+
+def _tag(needs: Requirements, system_version: str) -> str:
+    return f"py3-none-{PLATFORMS[needs.system]}_{system_version}_{needs.architecture}"
+
+
+def _system_version(needs: Requirements) -> str:
+    """Return the oldest glibc (PEP 600) or macOS with which the wheel promises to work."""
+    major, minor = map(int, needs.version.split("."))
+    # From macOS 11 on, pip accepts only the minor number 0 (packaging.tags, `mac_platforms`).
+    if needs.system is System.MACOS and major >= 11 and minor > 0:
+        return f"{major + 1}_0"
+    return f"{major}_{minor}"
 
 
 def _stem(release: Release) -> str:
@@ -61,7 +75,7 @@ def _metadata(release: Release) -> str:
         f"Summary: {SUMMARY}",
         "License-Expression: Apache-2.0",
         *(f"License-File: {name}" for name in licenses()),
-        "Classifier: Operating System :: POSIX :: Linux",
+        f"Classifier: Operating System :: {CLASSIFIERS[release.requirements.system]}",
         "Classifier: Programming Language :: Rust",
         "Classifier: Topic :: System :: Logging",
         "Description-Content-Type: text/markdown",

@@ -9,7 +9,12 @@ from pathlib import Path
 from component import REPOSITORY, Component, NoticeError, read_package
 
 # The targets of the packages. With the host's target, the list would differ between machines.
-TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"]
+TARGETS = [
+    "x86_64-unknown-linux-gnu",
+    "aarch64-unknown-linux-gnu",
+    "x86_64-apple-darwin",
+    "aarch64-apple-darwin",
+]
 
 
 def names() -> list[str]:

@@ -1,13 +1,16 @@
-//! Prints a record without a server or a terminal, for the fuzz targets.
+//! Runs parts of the command line without a server or a terminal, for the fuzz targets.
 
 use std::io::Write;
 use std::sync::LazyLock;
 
-use clap::{Parser, ValueEnum};
+use clap::{CommandFactory as _, Parser, ValueEnum};
 use serde_json::value::RawValue;
 
-use super::arguments::OutputArguments;
+use super::Needle;
+use super::arguments::{OutputArguments, leading_dash, time};
 use super::output::{LineKind, Printer};
+use super::search::tail::sse::EventStream;
+pub use super::send::fuzzing::{requests_of_file, service_of_path, whole_message_bytes};
 use crate::terminal::Output;
 
 #[derive(Parser)]
@@ -32,4 +35,26 @@ pub fn print_record(
     let mut printer = Printer::to(Output::to(terminal, true, colored), &arguments);
     printer.record(record, LineKind::Hit)?;
     printer.flush()
+}
+
+/// Parses the value of `--since` at a fixed time, and formats it.
+pub fn typed_time(text: &str) -> anyhow::Result<String> {
+    let now = "2026-11-20T09:30:00+01:00[Europe/Berlin]".parse()?;
+    Ok(time::parse_time(text, &now)?.to_string())
+}
+
+/// Parses the value of `--timezone`, and returns the name of the zone.
+pub fn typed_zone(text: &str) -> anyhow::Result<String> {
+    time::zone_name(text)
+}
+
+/// Rewrites the arguments that look like flags and are negated conditions.
+pub fn without_negations(arguments: Vec<String>) -> anyhow::Result<Vec<String>> {
+    leading_dash::without_negations(Needle::command, arguments)
+}
+
+/// Returns the data of each server-sent event in the response of a tail.
+pub fn event_data(response: &[u8]) -> Vec<String> {
+    let mut events = EventStream::new(response);
+    std::iter::from_fn(|| Some(events.next().ok()??.data)).collect()
 }

@@ -48,13 +48,13 @@ pub(crate) struct DemoCommand {
     /// With --requests: end when they are stored.
     #[arg(long, requires = "requests")]
     exit: bool,
-    /// Where OTLP/gRPC is taken [default: 127.0.0.1:4317, or a free port].
+    /// Address for OTLP/gRPC [default: 127.0.0.1:4317, or a free port].
     #[arg(long, env = "NEEDLE_OTLP_GRPC", value_name = "ADDRESS")]
     otlp_grpc: Option<String>,
-    /// Where OTLP/HTTP is taken [default: 127.0.0.1:4318, or a free port].
+    /// Address for OTLP/HTTP [default: 127.0.0.1:4318, or a free port].
     #[arg(long, env = "NEEDLE_OTLP_HTTP", value_name = "ADDRESS")]
     otlp_http: Option<String>,
-    /// Where the UI and the API are [default: 127.0.0.1:7117, or a free port].
+    /// Address for the UI and the API [default: 127.0.0.1:7117, or a free port].
     #[arg(long, env = "NEEDLE_HTTP", value_name = "ADDRESS")]
     http: Option<String>,
     /// File with alert rules (TOML).
@@ -63,7 +63,7 @@ pub(crate) struct DemoCommand {
     /// Alertmanager that gets the alerts.
     #[arg(long, value_name = "URL")]
     alertmanager: Vec<String>,
-    /// What is logged to stderr.
+    /// Log level or filter for stderr.
     #[arg(long, env = "NEEDLE_LOG", default_value = "warn", value_name = "FILTER")]
     log: String,
 }

@@ -70,7 +70,7 @@ pub(crate) struct Settings {
     pub(crate) kafka_topics: Vec<String>,
     /// The consumer group, and the name of needle's offsets. A new one reads the topics again.
     pub(crate) kafka_group: String,
-    /// Where a new group or topic begins: at the `oldest` message, or behind the `newest`.
+    /// Where a new group or topic begins: at the `oldest` message, or after the `newest`.
     pub(crate) kafka_start: KafkaStart,
     /// The tenant of the records from Kafka.
     pub(crate) kafka_tenant: String,
@@ -120,9 +120,8 @@ pub(crate) struct Settings {
     /// the top of a file without this table.
     pub(crate) retention: RetentionTable,
     /// The largest size of the data folder, in quotes, with a unit such as GB or GiB. Beyond it,
-    /// the oldest records are deleted, those of services with the retention `forever` last. A limit
-    /// that would delete more than half of the records takes effect only after one start with
-    /// `--yes`. Example: `"50GB"`.
+    /// the oldest records are deleted, those of services with the retention `forever` last.
+    /// Example: `"50GB"`.
     pub(crate) disk_limit: Option<String>,
     /// The memory limit, from which the sizes of buffers and caches are derived unless the file
     /// sets them. By default the limit of the container or service, or the memory of the machine.
@@ -499,7 +498,7 @@ fn platform_folder() -> Result<PathBuf, ConfigError> {
 }
 
 /// Parses a size in bytes, such as `50GB`, `512MiB` or `1000000`.
-fn parse_size(key: &str, text: &str) -> Result<u64, ConfigError> {
+pub(crate) fn parse_size(key: &str, text: &str) -> Result<u64, ConfigError> {
     let text = text.trim();
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);

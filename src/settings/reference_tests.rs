@@ -4,7 +4,7 @@
 //! The comment of a setting without a default ends with an example: ``Example: `"30d"`.``
 
 use clap::{Args, Command};
-use needle_test_support::generated::assert_current;
+use needle_test_support::generated::{assert_current, list_item, wrapped};
 use serde_json::Value;
 
 use super::effective::COMPOSED;
@@ -27,13 +27,30 @@ const TABLES: [(&str, &str, &str); 12] = [
     ("cluster", "ClusterSettings", "storage/src/store/cluster/settings.rs"),
 ];
 
-const PAGE_START: &str = "# Settings
+const PAGE_START: &str = r#"# Settings
 
 <!-- `make docs` generates this page from the code. -->
 
-Every setting of `needle serve`. [Configuration](configuration.md) says how to set them. In the
-file, a key with `_bytes` takes a number of bytes, and a key with `_ms` a number of milliseconds.
-";
+`needle serve` runs without any settings. To change some, pass a TOML file with `--config FILE` or
+`NEEDLE_CONFIG`:
+
+```toml
+data = "/var/lib/needle"
+
+[storage]
+flush_interval_ms = 10_000
+```
+
+Environment variables override the file, and flags override both. `needle config` prints each value
+and its source. The server reads its settings at the start, and exits with 78 if a key is unknown or
+a value is invalid.
+
+Defaults are in parentheses. A small [`memory_limit`](sizing.md) lowers those that say "up to".
+A key with `_bytes` takes a number of bytes, and a key with `_ms` a number of milliseconds.
+[`deploy/needle.toml`](../deploy/needle.toml) has an example of every setting.
+
+## General
+"#;
 
 const SAMPLE_START: &str = "\
 # Settings of `needle serve`, for --config FILE or NEEDLE_CONFIG. Flags and variables override them.
@@ -50,23 +67,8 @@ fn generated_settings_page_is_current() {
         if !name.is_empty() {
             page += &format!("\n## `[{name}]`\n\n{}", wrapped("", &about));
         }
-        page += "\n| setting | default | meaning |\n|---|---|---|\n";
-        for setting in settings {
-            let mut names = format!("`{}`", setting.key);
-            if let Some(flag) = flags.get_arguments().find(|flag| *flag.get_id() == *setting.key) {
-                let (long, variable) = (flag.get_long().unwrap(), flag.get_env().unwrap());
-                names += &format!("<br>`--{long}`<br>`{}`", variable.display());
-            }
-            let default = match (&setting.default, setting.with_unit()) {
-                (Value::Null, _) => "not set".to_owned(),
-                (_, Some(readable)) => readable,
-                (value, None) => format!("`{}`", as_toml(value)),
-            };
-            let mut about = setting.about.replace('|', "\\|");
-            about.extend(setting.example.map(|example| format!(" Example: `{example}`.")));
-            about.extend(earlier_name(&setting.key).map(|alias| format!(" Alias: `{alias}`.")));
-            page += &format!("| {names} | {default} | {about} |\n");
-        }
+        page.push('\n');
+        page.extend(settings.iter().map(|setting| list_item(&setting.entry(&flags))));
     }
     assert_current("docs/settings.md", &page);
 }
@@ -80,10 +82,14 @@ fn generated_sample_file_is_current() {
         }
         for setting in settings {
             let unit = setting.with_unit().map(|unit| format!(" # {unit}")).unwrap_or_default();
-            let (about, value) = match setting.example {
-                Some(example) => (setting.about + " Example:", example),
-                None => (setting.about, as_toml(&setting.default) + &unit),
-            };
+            let mut about = setting.about;
+            if setting.follows_memory_limit {
+                about += " A small `memory_limit` lowers the default.";
+            }
+            if setting.example.is_some() {
+                about += " Example:";
+            }
+            let value = setting.example.unwrap_or_else(|| as_toml(&setting.default) + &unit);
             sample += &format!("\n{}#: {} = {value}\n", wrapped("# ", &about), setting.name);
         }
     }
@@ -114,6 +120,8 @@ struct Setting {
     about: String,
     default: Value,
     example: Option<String>,
+    /// Whether a small `memory_limit` lowers the default.
+    follows_memory_limit: bool,
 }
 
 fn tables() -> impl Iterator<Item = Table> {
@@ -138,11 +146,32 @@ impl Setting {
         let (about, example) = comment.split_once(" Example: `").unzip();
         let example = example.map(|example| example.trim_end_matches("`.").to_owned());
         assert!(example.is_some() || !default.is_null(), "the comment of {key} needs an example");
-        let mut about = about.unwrap_or(comment).to_owned();
-        if Settings::default().sizes().iter().any(|(derived, _)| *derived == key) {
-            about += " A small `memory_limit` lowers the default.";
+        let about = about.unwrap_or(comment).to_owned();
+        let follows_memory_limit =
+            Settings::default().sizes().iter().any(|(derived, _)| *derived == key);
+        Some(Setting { name, key, about, default, example, follows_memory_limit })
+    }
+
+    /// Describes the setting for the page: its names, its default and its meaning.
+    fn entry(&self, flags: &Command) -> String {
+        let mut entry = format!("`{}`", self.key);
+        if let Some(flag) = flags.get_arguments().find(|flag| *flag.get_id() == *self.key) {
+            let long = flag.get_long().unwrap();
+            let variable = flag.get_env().unwrap();
+            entry += &format!(", `--{long}`, `{}`", variable.display());
         }
-        Some(Setting { name, key, about, default, example })
+        let is_unset = self.default.is_null() || self.default.as_array().is_some_and(Vec::is_empty);
+        if !is_unset {
+            let bound = if self.follows_memory_limit { "up to " } else { "" };
+            let value = self.with_unit().unwrap_or_else(|| format!("`{}`", as_toml(&self.default)));
+            entry += &format!(" ({bound}{value})");
+        }
+        entry += &format!(": {}", self.about);
+        // A path needs no example.
+        let example = self.example.as_ref().filter(|example| !example.starts_with("\"/"));
+        entry.extend(example.map(|example| format!(" Example: `{example}`.")));
+        entry.extend(earlier_name(&self.key).map(|alias| format!(" Alias: `{alias}`.")));
+        entry
     }
 
     /// A size or a duration in its largest whole unit.
@@ -180,16 +209,4 @@ fn comments(structure: &str, file: &str) -> Vec<(String, String)> {
 
 fn as_toml(value: &Value) -> String {
     toml::Value::try_from(value).unwrap().to_string()
-}
-
-/// A text in lines of at most 100 columns, each with a prefix.
-fn wrapped(prefix: &str, text: &str) -> String {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
-        match lines.last_mut().filter(|line| line.len() + word.len() < 100) {
-            Some(line) => line.extend([" ", word]),
-            None => lines.push(format!("{prefix}{word}")),
-        }
-    }
-    lines.join("\n") + "\n"
 }

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,9 +19,17 @@ use crate::catalog::shard_of_row;
 use crate::id_index::VerifiedRuns;
 use crate::memtable::MemBatch;
 use crate::model::{IdHash, RecordId, Tenant};
+use crate::ownership::ShardName;
+use crate::predicate::Predicate;
+use crate::read::snapshot::{Summarizer, summarize};
 use crate::shard;
-use crate::shard::FlushIdSet;
-use crate::wal::{DecodedRequest, RawRequest, ScannedRegion, SegmentFile, SeqNo, for_each_region};
+use crate::shard::{CompoundWriter, FlushIdSet, RowRanges, ShardError, ShardMeta, ShardReader};
+use crate::store::cluster::log_object;
+pub use crate::store::cluster::{catalog_password, password_in_file, store_settings};
+use crate::wal::{
+    DecodedRequest, Frame, RawRequest, ScannedRegion, SegmentFile, SeqNo, SharedDecoder,
+    for_each_region,
+};
 
 /// A region of a log file.
 #[derive(Debug)]
@@ -50,12 +59,89 @@ pub fn log(bytes: &Bytes) -> (Vec<LogPiece>, usize) {
     (pieces, end)
 }
 
+/// Parses a log object of a cluster. Returns the description of its decoder, and its requests.
+pub fn log_object(bytes: Bytes) -> Result<(String, Vec<RawRequest>), String> {
+    let (description, frames) = log_object::parse(bytes)?;
+    let requests: Result<_, _> = frames.iter().map(Frame::request).collect();
+    Ok((description, requests.map_err(|error| error.to_string())?))
+}
+
+/// Encodes requests as a log object.
+pub fn log_object_of(description: &str, requests: &[RawRequest]) -> std::io::Result<Vec<u8>> {
+    let frames = requests.iter().map(|request| Frame::new(request, 1, None));
+    Ok(log_object::encode(description, frames.collect::<Result<Vec<_>, _>>()?.iter()))
+}
+
+/// Decodes a request as replay does, with so many record ids. Returns none if it has no records.
+pub fn replayed(
+    request: RawRequest,
+    ids: u32,
+    decoder: &SharedDecoder,
+) -> Result<Option<DecodedRequest>, String> {
+    let batch = MemBatch::of_request(request, ids, RecordId(1), decoder)?;
+    Ok(batch.map(|batch| DecodedRequest {
+        signal: batch.signal,
+        records: batch.records.clone(),
+        has_own_timestamps: true,
+    }))
+}
+
+/// Returns the request that the log stores for records that were redacted.
+pub fn changed_request(sent: &RawRequest, records: &DecodedRequest) -> Result<RawRequest, String> {
+    records.in_place_of(sent).map_err(|error| error.to_string())
+}
+
 /// The number of rows of a shard and its damage, or why it cannot be read. Every word and value is
 /// looked up in its index.
 pub fn shard(bytes: &Bytes) -> Result<(usize, Vec<String>), String> {
     let examined =
         shard::verify_shard("shard.parquet", bytes, None).map_err(|error| error.to_string())?;
     Ok((examined.records.len(), examined.faults))
+}
+
+/// Verifies a shard, and then reads the parts that only a search or a repair reads. Returns how
+/// many conditions its outliers and its dictionaries decide, or the number of its intact segments.
+pub fn searched_shard(bytes: &Bytes, conditions: &[Predicate]) -> Result<usize, String> {
+    let search = || -> Result<usize, ShardError> {
+        let meta = shard::verify_shard("shard.parquet", bytes, None)?.meta;
+        if meta.is_compound() {
+            return Ok(shard::intact_segments(bytes).len());
+        }
+        let reader = ShardReader::of_bytes(&meta, bytes.clone())?;
+        let all = reader.all();
+        reader.records(&all.and(&RowRanges::of_rows(vec![0, 2, 300, 4_000])), &mut |_, _| {})?;
+        drop(reader.packed_fields().map(|fields| fields.unpack()));
+        let mut decided = 0;
+        for condition in conditions {
+            let condition = reader.known(condition);
+            drop(reader.narrow(&condition));
+            decided += usize::from(reader.rows_by_code(&all, &condition)?.is_some());
+            decided += usize::from(reader.outlier_rows(&[condition]).is_some());
+        }
+        Ok(decided)
+    };
+    // A scan also catches the panics of a decoder.
+    let searched = catch_unwind(AssertUnwindSafe(search)).map_err(|_| "the decoder failed")?;
+    searched.map_err(|error| error.to_string())
+}
+
+/// Joins shards of one signal into a compound shard with one rollup.
+pub fn compound_of(
+    shards: &[Bytes],
+    summarizer: Summarizer,
+) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
+    let mut segments = Vec::new();
+    for bytes in shards {
+        segments.push((shard::verify_shard("", bytes, None)?.meta, bytes.clone()));
+    }
+    let (first, _) = segments.first().ok_or("there is no shard")?;
+    let named = ShardMeta { id: ShardMeta::compound_id(&first.id), ..first.clone() };
+    let files = summarize(summarizer, &segments, &|| false)?;
+    let files = files.into_iter().map(|(name, content)| (name, shard::pack(&content))).collect();
+    let mut writer = CompoundWriter::new();
+    let mut pieces = writer.add(segments, files)?;
+    pieces.extend(writer.finish(named)?.map(|(_, end)| end));
+    Ok(pieces.concat())
 }
 
 /// The shard for these records; [`shard`] reads it like any other.
@@ -142,4 +228,11 @@ pub fn catalog_row(values: &[CatalogValue; CATALOG_COLUMNS]) -> Result<String, S
 /// Parses and formats a list of flush ids.
 pub fn flush_ids(text: &str) -> Result<String, String> {
     text.parse::<FlushIdSet>().map(|ids| ids.to_string()).map_err(|error| error.to_string())
+}
+
+/// Parses and formats the name of a shard or the path of a log object.
+pub fn object_name(text: &str) -> Option<String> {
+    let of_log = log_object::parse_path(&Path::from(text));
+    let of_log = of_log.map(|(session, number)| log_object::path(session, number).to_string());
+    of_log.or_else(|| Some(ShardName::parse(text)?.id()))
 }

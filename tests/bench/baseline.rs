@@ -14,7 +14,7 @@ use crate::workload::{Batch, Signal, Workload};
 
 /// The minimum cost, and the expected results of queries.
 #[derive(Debug, Default)]
-pub(crate) struct Floor {
+pub(crate) struct Baseline {
     pub(crate) records: usize,
     pub(crate) sent_bytes: usize,
     /// Decoding into the types that are generated from the specification.
@@ -40,24 +40,24 @@ pub(crate) struct Expected {
     pub(crate) requested: usize,
 }
 
-impl Floor {
-    pub(crate) fn measure(workload: &Workload) -> Floor {
-        let mut floor = Floor::default();
+impl Baseline {
+    pub(crate) fn measure(workload: &Workload) -> Baseline {
+        let mut baseline = Baseline::default();
         let mut streams = [1, 3].map(|level| {
             (level, zstd::Encoder::new(Count::default(), level).unwrap(), Duration::ZERO)
         });
         for batch in workload.batches() {
-            floor.expect(&batch);
-            floor.decode += timed(|| decode(workload.signal, &batch.body));
+            baseline.expect(&batch);
+            baseline.decode += timed(|| decode(workload.signal, &batch.body));
             for (_, stream, cpu) in &mut streams {
                 *cpu += timed(|| stream.write_all(&batch.body).unwrap());
             }
         }
         for (level, stream, cpu) in streams {
             let bytes = stream.finish().unwrap().0;
-            floor.zstd.insert(level, Compressed { cpu, bytes });
+            baseline.zstd.insert(level, Compressed { cpu, bytes });
         }
-        floor
+        baseline
     }
 
     fn expect(&mut self, batch: &Batch) {

@@ -13,17 +13,25 @@ use crate::table::{Table, megabytes, milliseconds};
 use crate::workload::Signal;
 use crate::workload::incidents::{FAULTS, MINUTES, Shop, time_of};
 
+/// The records of a run. With far fewer, the rare faults would affect too few requests.
+pub(crate) const RECORDS: usize = 4_400_000;
+
+// The names of the rows that the manual shows.
+pub(crate) const QUIET_HOUR: &str = "a quiet hour";
+pub(crate) const ALL_FAULTS: &str = "an hour with all four faults";
+pub(crate) const ALL_HOURS: &str = "all three hours";
+
 const RANGES: [(&str, Range<f64>); 7] = [
-    ("a quiet hour", 60.5..120.5),
+    (QUIET_HOUR, 60.5..120.5),
     ("an hour with an outage of 40 s", 70.5..130.5),
     ("20 minutes with errors in 0.5 %", 130.5..150.5),
     ("20 minutes with delays in 0.5 %", 150.5..170.5),
     ("10 minutes with a slow database", 170.0..MINUTES),
-    ("an hour with all four faults", 120.0..MINUTES),
-    ("all three hours", 0.0..MINUTES),
+    (ALL_FAULTS, 120.0..MINUTES),
+    (ALL_HOURS, 0.0..MINUTES),
 ];
-/// The floor: one scan that counts what no rollup has.
-const FLOOR: &str = "kind:span duration>20ms | count() by service, name, pod every 1m";
+/// The baseline: one scan that counts what no rollup has.
+const BASELINE: &str = "kind:span duration>20ms | count() by service, name, pod every 1m";
 /// The requests of a cause leave out those that usually have its symptom, which is an expectation.
 const USUAL_SHARE: f64 = 0.01;
 
@@ -46,13 +54,13 @@ pub(crate) fn measure(seed: u64, records: usize, core: Option<usize>) -> Table {
         let answer = within("why", "", &minutes).answer(&program);
         let cpu = program.cpu().since(&before);
         memory_bytes = memory_bytes.max(program.peak_memory_bytes());
-        let floor = run_queries(&program, &[within("aggregate", FLOOR, &minutes)]);
-        table.add(name, milliseconds(cpu), "", milliseconds(floor.cpu));
+        let baseline = run_queries(&program, &[within("aggregate", BASELINE, &minutes)]);
+        table.add(name, milliseconds(cpu), "", milliseconds(baseline.cpu));
         let causes = answer["causes"].as_array().expect("an answer has causes");
         let wrong = [
             wrong_causes(causes, &shop, &minutes),
             wrong_count(causes, &program, &minutes),
-            floor.wrong,
+            baseline.wrong,
         ];
         wrong.into_iter().flatten().for_each(|wrong| table.complain(format!("{name}: {wrong}")));
     }

@@ -1,6 +1,6 @@
 //! Kills the server right after the last acknowledgement, and checks the records after a restart.
 
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::load;
 use crate::queries::{CheckedQuery, Expected, run_queries};
 use crate::random::Random;
@@ -11,17 +11,22 @@ use crate::workload::{SERVICES, Workload};
 /// Number of journeys whose records are counted. All records are counted by service.
 const JOURNEYS: usize = 200;
 
-pub(crate) fn measure(workload: &Workload, floor: &Floor, core: Option<usize>, table: &mut Table) {
+pub(crate) fn measure(
+    workload: &Workload,
+    baseline: &Baseline,
+    core: Option<usize>,
+    table: &mut Table,
+) {
     let mut program = Program::start("", core).expect("the program starts");
     load::send(&program, workload);
     program.crash();
     let start = milliseconds(program.start);
-    let complaints: Vec<String> = queries(workload, floor)
+    let complaints: Vec<String> = queries(workload, baseline)
         .into_iter()
         .filter_map(|query| run_queries(&program, &[query]).wrong)
         .collect();
     let figure = match complaints.len() {
-        0 => format!("all {}, once each; ready again in {start}", floor.records),
+        0 => format!("all {}, once each; ready again in {start}", baseline.records),
         wrong => format!("**{wrong} of the counts are wrong**; ready again in {start}"),
     };
     table.add("kill -9 right after the last acknowledgement: found", figure, "all, once each", "");
@@ -31,16 +36,16 @@ pub(crate) fn measure(workload: &Workload, floor: &Floor, core: Option<usize>, t
 }
 
 /// A lost or duplicated record changes the count of its service and of its journey.
-fn queries(workload: &Workload, floor: &Floor) -> Vec<CheckedQuery> {
+fn queries(workload: &Workload, baseline: &Baseline) -> Vec<CheckedQuery> {
     let mut random = Random::of(workload.seed, 0xdead);
-    let everything = CheckedQuery::count("*", Expected::Count(floor.records));
-    let services = floor.services.iter().map(|(service, (records, _))| {
+    let everything = CheckedQuery::count("*", Expected::Count(baseline.records));
+    let services = baseline.services.iter().map(|(service, (records, _))| {
         let name = SERVICES[*service].name;
         CheckedQuery::count(format!("service:{name}"), Expected::Count(*records))
     });
     let journeys = (0..JOURNEYS).map(|_| {
-        let journey = random.below(floor.journeys.len() as u64);
-        let sent = &floor.journeys[journey as usize];
+        let journey = random.below(baseline.journeys.len() as u64);
+        let sent = &baseline.journeys[journey as usize];
         CheckedQuery::count(
             format!("request:{}", workload.ids(journey).request),
             Expected::Count(sent.requested),

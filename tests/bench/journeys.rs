@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::LOOKUPS;
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::harness::say;
 use crate::load;
 use crate::measurements::flush_and_merge;
@@ -34,7 +34,8 @@ pub(crate) fn measure(seed: u64, sizes: Sizes, core: Option<usize>) -> Table {
     let logs = Workload { signal: Signal::Logs, seed, records: sizes.records };
     let spans = Workload { signal: Signal::Spans, seed, records: sizes.spans };
     say("sending logs and spans of the same journeys");
-    let (sent_logs, sent_spans) = (Floor::measure(&logs).journeys, Floor::measure(&spans).journeys);
+    let (sent_logs, sent_spans) =
+        (Baseline::measure(&logs).journeys, Baseline::measure(&spans).journeys);
     load::send(&program, &logs);
     load::send(&program, &spans);
     say("sending one journey of very many records");

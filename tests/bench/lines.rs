@@ -1,4 +1,4 @@
-//! Measures text lines, with flushes and merges, beside the fastest level of deflate
+//! Measures text and JSON lines, with flushes and merges, beside the fastest level of deflate
 //! (`miniz_oxide`) on the same requests.
 
 use std::io::Write as _;
@@ -11,20 +11,30 @@ use crate::baseline::timed;
 use crate::harness::{post, say};
 use crate::measurements::flush_and_merge;
 use crate::queries::{CheckedQuery, Expected, run_repeatedly};
-use crate::questions::{Question, absent_texts, absent_words_by_command};
+use crate::questions::{ABSENT_EXPRESSION, Question, absent_texts, absent_words_by_command};
 use crate::server_process::Program;
 use crate::table::{Table, microseconds_each};
 
 const REQUEST_LINES: usize = 1_000;
+/// The most lines of one format in a run. More would not change their cost.
+pub(crate) const LINES_MAX: usize = 300_000;
+
+// The names of the rows of each format.
+pub(crate) const CPU: &str = "CPU a line";
+pub(crate) const SENT_BYTES: &str = "bytes sent a line";
+pub(crate) const DISK_BYTES: &str = "bytes on disk a line";
+pub(crate) const FULL_SCAN: &str = "a regular expression that the index cannot narrow";
 const SCAN: &str = "a regular expression over all lines";
 
 pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
     let mut table = Table::default();
-    for form in Form::ALL {
+    for form in Form::ALL.into_iter().chain(Form::JSON) {
         let (name, bodies) = (format!("{form:?}"), bodies(form, seed, lines));
         let program = add_ingest(&mut table, &name, (lines, &bodies), core);
         let cost = run_repeatedly(&program, &scan(form, &bodies));
         table.add_cost(&format!("{name}: {SCAN}"), &cost, "");
+        let absent = CheckedQuery::count(ABSENT_EXPRESSION, Expected::Count(0));
+        table.add_cost(&format!("{name}: {FULL_SCAN}"), &run_repeatedly(&program, &absent), "");
     }
     table
 }
@@ -38,18 +48,25 @@ pub(crate) fn add_ingest(
 ) -> Program {
     say(&format!("text lines: {name}"));
     let program = Program::start("", core).expect("the program starts");
-    let mut floor_bytes = 0;
-    let floor_cpu =
-        timed(|| floor_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
+    let mut baseline_bytes = 0;
+    let baseline_cpu =
+        timed(|| baseline_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
     let (before, (empty_bytes, _)) = (program.cpu(), program.disk_bytes());
     send(&program, bodies).expect("the program accepts text lines");
     flush_and_merge(&program);
     let cpu = program.cpu().since(&before);
     let bytes = program.disk_bytes().0.saturating_sub(empty_bytes);
     let each = |bytes: f64| format!("{:.1}", bytes / lines as f64);
-    let (own, floor) = (microseconds_each(cpu, lines), microseconds_each(floor_cpu, lines));
-    table.add(&format!("{name}: CPU a line"), own, "", floor);
-    table.add(&format!("{name}: bytes a line"), each(bytes as f64), "", each(floor_bytes as f64));
+    let (own, baseline) = (microseconds_each(cpu, lines), microseconds_each(baseline_cpu, lines));
+    table.add(&format!("{name}: {CPU}"), own, "", baseline);
+    let sent_bytes: usize = bodies.iter().map(String::len).sum();
+    table.add(&format!("{name}: {SENT_BYTES}"), (sent_bytes / lines).to_string(), "", "");
+    table.add(
+        &format!("{name}: {DISK_BYTES}"),
+        each(bytes as f64),
+        "",
+        each(baseline_bytes as f64),
+    );
     program
 }
 

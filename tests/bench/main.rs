@@ -1,12 +1,13 @@
-//! Measures the cost of records and queries of the compiled program, and compares it with goals and
-//! with the minimum cost in the same run, or with an earlier program.
+//! Measures the cost of records and queries of the compiled program, beside a baseline of the same
+//! run or beside an earlier program. By default, it measures what `docs/performance.md` shows.
 //!
 //! Prints Markdown on stdout and the progress on stderr. Exits with 1 if a query had a wrong
-//! result, or a figure is worse than that of the earlier program. `docs/performance.md` has the
-//! figures.
+//! result, or a figure is worse than that of the earlier program. `docs/internals/benchmarks.md`
+//! describes the benchmarks.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod baseline;
+mod blocks;
 mod causes;
 mod comparison;
 mod crash;
@@ -16,7 +17,9 @@ mod journeys;
 mod kafka;
 mod lines;
 mod load;
+mod manual;
 mod measurements;
+mod overview;
 mod pages;
 mod pair;
 mod paired_cost;
@@ -41,6 +44,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use needle_test_support::{harness, random, workload};
 
+use measurements::Depth;
+use overview::{Input, Overview};
 use workload::{Giant, Signal, Workload};
 
 /// Number of ids of each kind that are searched for.
@@ -48,30 +53,24 @@ const LOOKUPS: usize = 200;
 /// How often a quick query is timed.
 const REPEATS_MAX: f64 = 30.0;
 
-/// More records would not change the results for tails.
-const TAILED_RECORDS_MAX: usize = 200_000;
-
-/// More lines would not change their cost.
-const TEXT_LINES_MAX: usize = 300_000;
-
-/// With far fewer records, the rare faults would hurt too few requests.
-const CAUSES_RECORDS: usize = 4_400_000;
-
 /// With this number, one percent are ten measurements.
 const QUIET_TIMES: usize = 1_000;
 
 /// What to measure.
-#[derive(Clone, Debug, Parser)]
+#[derive(Debug, Parser)]
 struct Arguments {
     /// Number of log records.
-    #[arg(long, default_value_t = 300_000)]
+    #[arg(long, default_value_t = Input::PUBLISHED.logs)]
     records: usize,
-    /// Number of spans [default: the number of log records].
+    /// Number of spans [default: 1.2 times the number of log records].
     #[arg(long)]
     spans: Option<usize>,
     /// The seed of the generated records.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = Input::PUBLISHED.seed)]
     seed: u64,
+    /// Write the figures into the manual of this checkout, if sizes and seed are the defaults.
+    #[arg(long, conflicts_with = "base")]
+    manual: Option<PathBuf>,
     /// Compare with this earlier program, and name the figures that are worse.
     #[arg(long)]
     base: Option<PathBuf>,
@@ -92,7 +91,13 @@ struct Arguments {
     /// Measure only how a tenant is affected by another one that sends as fast as possible.
     #[arg(long)]
     flood: bool,
-    /// Measure only text lines.
+    /// Measure only OTLP logs and spans, with all queries, restarts and a crash.
+    #[arg(long)]
+    otlp: bool,
+    /// Measure only the queries with relations.
+    #[arg(long)]
+    relations: bool,
+    /// Measure only text and JSON lines.
     #[arg(long)]
     lines: bool,
     /// Measure only the questions of one team among many.
@@ -127,6 +132,12 @@ struct Arguments {
     bench: bool,
 }
 
+impl Arguments {
+    fn spans(&self) -> usize {
+        self.spans.unwrap_or(self.records * Input::PUBLISHED.spans / Input::PUBLISHED.logs)
+    }
+}
+
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if let Some(folder) = &arguments.write {
@@ -143,6 +154,8 @@ fn main() -> ExitCode {
         return compare(&arguments, base, core);
     }
     let wrong = match arguments.journey {
+        _ if arguments.otlp => otlp(&arguments, core),
+        _ if arguments.relations => relations(&arguments, core),
         _ if arguments.tails => tails(&arguments, core),
         _ if arguments.kafka => kafka(&arguments, core),
         _ if arguments.redaction => redaction(&arguments, core),
@@ -153,7 +166,7 @@ fn main() -> ExitCode {
         _ if arguments.causes => causes(&arguments, core),
         _ if arguments.flood => flood(&arguments, core),
         Some(spans) => journeys(&arguments, spans, core),
-        None if arguments.shards.is_empty() => figures(&arguments, core),
+        None if arguments.shards.is_empty() => overview(&arguments, core),
         None => shards::measure(arguments.seed, &arguments.shards, core),
     };
     for complaint in &wrong {
@@ -162,10 +175,34 @@ fn main() -> ExitCode {
     if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
+/// Prints the tables of the manual, and writes them if the run qualifies.
+fn overview(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let input = Input {
+        seed: arguments.seed,
+        logs: arguments.records,
+        spans: arguments.spans(),
+        lines: arguments.records.min(lines::LINES_MAX),
+        causes: causes::RECORDS,
+    };
+    let run = Overview::measure(input, core);
+    let blocks = blocks::of(&run);
+    for block in blocks.iter().filter(|block| block.file == manual::PAGE) {
+        println!("### {}\n\n{}", block.name, block.text);
+    }
+    let mut wrong = run.wrong();
+    if let Some(root) = &arguments.manual {
+        match manual::update(root, &blocks, input, &wrong) {
+            Ok(outcome) => harness::say(&outcome.to_string()),
+            Err(error) => wrong.push(error),
+        }
+    }
+    wrong
+}
+
 fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> ExitCode {
     let new = arguments.program.clone().unwrap_or_else(|| harness::program().into());
     let logs = arguments.records;
-    let spans = arguments.spans.unwrap_or(logs);
+    let spans = arguments.spans();
     println!("Base: {}. New: {}. {logs} logs and {spans} spans.\n", base.display(), new.display());
     let files = pair::Pair { base: base.to_owned(), new };
     let (seed, stages, data) = (arguments.seed, comparison::STAGES, arguments.data.clone());
@@ -177,11 +214,7 @@ fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> ExitCode 
 
 fn journeys(arguments: &Arguments, spans: usize, core: Option<usize>) -> Vec<String> {
     let giant = Giant { seed: arguments.seed, spans, logs: 10 * spans };
-    let sizes = journeys::Sizes {
-        records: arguments.records,
-        spans: arguments.spans.unwrap_or(arguments.records),
-        giant,
-    };
+    let sizes = journeys::Sizes { records: arguments.records, spans: arguments.spans(), giant };
     let table = journeys::measure(arguments.seed, sizes, core);
     println!("{} logs and {} spans of other journeys.\n\n{table}", sizes.records, sizes.spans);
     table.wrong().to_vec()
@@ -197,7 +230,7 @@ fn tails(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
 }
 
 fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
-    let lines = arguments.records.min(TEXT_LINES_MAX);
+    let lines = arguments.records.min(lines::LINES_MAX);
     let mut table = lines::measure(arguments.seed, lines, core);
     if let Some((lines, bodies)) = arguments.data.as_deref().and_then(real_logs::bodies) {
         let name = format!("{lines} real lines of Train Ticket");
@@ -211,37 +244,37 @@ fn lines(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
 
 fn teams(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let table = teams::measure(arguments.seed, arguments.records, core);
-    println!("{} lines. The floor is a store with one team.\n\n{table}", arguments.records);
+    println!("{} lines. The baseline is a store with one team.\n\n{table}", arguments.records);
     table.wrong().to_vec()
 }
 
 fn redaction(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
-    let records = arguments.records.min(TEXT_LINES_MAX);
+    let records = arguments.records.min(lines::LINES_MAX);
     let table = redaction::measure(arguments.seed, records, 3, core);
     println!(
-        "CPU for each of {records} records. The floor is needle without redaction.\n\n{table}"
+        "CPU for each of {records} records. The baseline is needle without redaction.\n\n{table}"
     );
     table.wrong().to_vec()
 }
 
 fn kafka(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let table = kafka::measure(arguments.seed, core);
-    println!("CPU for each line in 200 partitions. The floor has 4 partitions.\n\n{table}");
+    println!("CPU for each line in 200 partitions. The baseline has 4 partitions.\n\n{table}");
     table.wrong().to_vec()
 }
 
 fn grafana(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
-    let spans = arguments.spans.unwrap_or(arguments.records);
+    let spans = arguments.spans();
     let table = grafana::measure(arguments.seed, (arguments.records, spans), core);
     println!("{} logs and {spans} spans.\n\n{table}", arguments.records);
-    let lines = arguments.records.min(TEXT_LINES_MAX);
+    let lines = arguments.records.min(lines::LINES_MAX);
     let of_parsers = parsers::measure(arguments.seed, lines, core);
     println!("{lines} lines of each form, beside the query without its parser.\n\n{of_parsers}");
     [table.wrong(), of_parsers.wrong()].concat()
 }
 
 fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
-    let spans = arguments.spans.unwrap_or(arguments.records);
+    let spans = arguments.spans();
     let measure = |times: usize| {
         let (logs, spans) = (times * arguments.records, times * spans);
         let table = pages::measure(arguments.seed, (logs, spans), core);
@@ -253,9 +286,9 @@ fn pages(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
 
 fn causes(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let measure = |times: usize| {
-        let records = times * CAUSES_RECORDS;
+        let records = times * causes::RECORDS;
         let table = causes::measure(arguments.seed, records, core);
-        println!("{records} records. The floor is one aggregation of the spans.\n\n{table}");
+        println!("{records} records. The baseline is one aggregation of the spans.\n\n{table}");
         table.wrong().to_vec()
     };
     BTreeSet::from([1, arguments.times]).into_iter().flat_map(measure).collect()
@@ -269,19 +302,19 @@ fn flood(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     table.wrong().to_vec()
 }
 
-fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+fn otlp(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     let mut wrong = Vec::new();
-    let spans = arguments.spans.unwrap_or(arguments.records);
+    let spans = arguments.spans();
     for (signal, name, records) in
         [(Signal::Logs, "Logs", arguments.records), (Signal::Spans, "Spans", spans)]
     {
         let workload = Workload { signal, seed: arguments.seed, records };
-        let measurements::Measured { floor, table, shard } = measurements::measure(&workload, core);
-        let bytes = floor.sent_bytes as f64 / floor.records as f64;
+        let measurements::Measured { baseline, table, shard } =
+            measurements::measure(&workload, Depth::All, core);
         println!(
-            "### {name}\n\n{} records of {} journeys, {bytes:.0} bytes of OTLP each.\n\n{table}",
-            floor.records,
-            floor.journeys.len()
+            "### {name}\n\n{} records of {} journeys.\n\n{table}",
+            baseline.records,
+            baseline.journeys.len()
         );
         println!(
             "The largest shard, as `needle shard` shows it (bytes a record by column and part of \
@@ -289,23 +322,12 @@ fn figures(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
         );
         wrong.extend_from_slice(table.wrong());
     }
-    let table = relations::measure(arguments.seed, arguments.records, spans, core);
-    println!("### Relations\n\n{table}");
-    wrong.extend_from_slice(table.wrong());
-    print!("### Text lines\n\n");
-    wrong.extend(lines(arguments, core));
-    print!("### Teams\n\n");
-    wrong.extend(teams(arguments, core));
-    print!("### Redaction\n\n");
-    wrong.extend(redaction(arguments, core));
-    print!("### LogQL and TraceQL\n\n");
-    wrong.extend(grafana(arguments, core));
-    print!("### Pages\n\n");
-    wrong.extend(pages(arguments, core));
-    print!("### Tails\n\n");
-    wrong.extend(tails(
-        &Arguments { records: arguments.records.min(TAILED_RECORDS_MAX), ..arguments.clone() },
-        core,
-    ));
     wrong
+}
+
+fn relations(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
+    let spans = arguments.spans();
+    let table = relations::measure(arguments.seed, arguments.records, spans, core);
+    println!("{} logs and {spans} spans.\n\n{table}", arguments.records);
+    table.wrong().to_vec()
 }

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::crash;
 use crate::harness::say;
 use crate::load::{self, Sender, agent};
 use crate::queries::{self, CheckedQuery, Cost, Expected, run_queries, run_repeatedly};
 use crate::questions::{Asked, Question, Sent};
 use crate::server_process::Program;
-use crate::table::{Table, megabytes, microseconds_each, milliseconds};
+use crate::table::{Table, megabytes, microseconds_each, milliseconds, thousands};
 use crate::workload::{Signal, Workload};
 
 const STARTS: usize = 5;
@@ -20,6 +20,23 @@ const VISIBLE_RECORDS: usize = 100;
 pub(crate) const LIVE_RECORDS: usize = 100_000;
 pub(crate) const NOTHING_IS_SEALED: &str = "[storage]\nlive_bytes_seal = 500_000_000\n\
     live_bytes_max = 1_000_000_000\nseal_interval_ms = 3_600_000\n";
+
+// The names of the rows that the manual shows.
+pub(crate) const INGEST_CPU: &str = "ingest, CPU per record, with flushes and merges";
+pub(crate) const DISK_BYTES: &str = "bytes on disk a record";
+pub(crate) const INGEST_MEMORY: &str = "peak memory, ingest";
+pub(crate) const QUERY_MEMORY: &str = "peak memory, with queries";
+pub(crate) const RATE: &str = "records a second from four senders that share the machine";
+pub(crate) const SENT_BYTES: &str = "bytes of OTLP a record";
+
+/// How much to measure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// Ingest, and the queries of flushed records.
+    Shards,
+    /// Also the queries of records in memory, restarts and a crash.
+    All,
+}
 
 /// The goals for the figures.
 #[derive(Clone, Copy)]
@@ -33,17 +50,17 @@ struct Goals {
 fn goals(signal: Signal) -> Goals {
     match signal {
         Signal::Logs => {
-            Goals { load: "<= 7 us", merged: "<= 10 us", disk: "<= 42", memory: "<= 200 MB" }
+            Goals { load: "<= 7 µs", merged: "<= 10 µs", disk: "<= 42", memory: "<= 200 MB" }
         }
         Signal::Spans => {
-            Goals { load: "<= 7 us", merged: "<= 11 us", disk: "<= 52", memory: "<= 250 MB" }
+            Goals { load: "<= 7 µs", merged: "<= 11 µs", disk: "<= 52", memory: "<= 250 MB" }
         }
     }
 }
 
 struct Run<'run> {
     workload: &'run Workload,
-    floor: &'run Floor,
+    baseline: &'run Baseline,
     goals: Goals,
     program: Program,
     table: Table,
@@ -51,24 +68,24 @@ struct Run<'run> {
 
 /// All figures for logs or for spans.
 pub(crate) struct Measured {
-    pub(crate) floor: Floor,
+    pub(crate) baseline: Baseline,
     pub(crate) table: Table,
     /// The parts of the largest shard, as printed by `needle shard`.
     pub(crate) shard: String,
 }
 
-/// Measures everything.
-pub(crate) fn measure(workload: &Workload, core: Option<usize>) -> Measured {
+/// Sends the workload to a new server, and measures it.
+pub(crate) fn measure(workload: &Workload, depth: Depth, core: Option<usize>) -> Measured {
     let started = Instant::now();
     let step = |what: &str| {
         say(&format!("[{:4} s] {:?}: {what}", started.elapsed().as_secs(), workload.signal));
     };
-    step("measuring the floor");
-    let floor = Floor::measure(workload);
+    step("measuring the baseline");
+    let baseline = Baseline::measure(workload);
     let program = Program::start("", core).expect("the program starts");
     let mut run = Run {
         workload,
-        floor: &floor,
+        baseline: &baseline,
         goals: goals(workload.signal),
         program,
         table: Table::default(),
@@ -78,6 +95,9 @@ pub(crate) fn measure(workload: &Workload, core: Option<usize>) -> Measured {
     let shard = run.program.largest_shard();
     step("queries");
     run.measure_queries();
+    if depth == Depth::Shards {
+        return Measured { table: run.table, baseline, shard };
+    }
     step("queries in memory");
     run.measure_memtable(core);
     step("starting again");
@@ -86,13 +106,13 @@ pub(crate) fn measure(workload: &Workload, core: Option<usize>) -> Measured {
     let mut table = run.table;
     drop(run.program);
     step("killing");
-    crash::measure(workload, &floor, core, &mut table);
-    Measured { floor, table, shard }
+    crash::measure(workload, &baseline, core, &mut table);
+    Measured { baseline, table, shard }
 }
 
 impl Run<'_> {
     fn ingest(&mut self) {
-        let (floor, records) = (self.floor, self.floor.records);
+        let (baseline, records) = (self.baseline, self.baseline.records);
         let before = self.program.cpu();
         let load = load::send(&self.program, self.workload);
         let loaded = self.program.cpu().since(&before);
@@ -102,30 +122,20 @@ impl Run<'_> {
         let merged = self.program.cpu().since(&before);
         let rewritten = self.program.metric("needle_storage_merged_records_total").unwrap_or(0.0);
         let (disk, disk_with_log) = self.program.disk_bytes();
-        let each = |bytes: u64| {
-            format!(
-                "{:.1} ({:.1} : 1)",
-                bytes as f64 / records as f64,
-                floor.sent_bytes as f64 / bytes as f64
-            )
-        };
-        let rate = format!(
-            "{:.0} a second, {} pushed back",
-            records as f64 / load.taken.as_secs_f64(),
-            load.pushed_back
-        );
+        let each = |bytes: u64| format!("{:.1}", bytes as f64 / records as f64);
+        let rate = records as f64 / load.taken.as_secs_f64();
         let table = &mut self.table;
         table.add(
             "ingest, CPU a record, during load",
             microseconds_each(loaded, records),
             self.goals.load,
-            floor_cpu(floor, 1),
+            baseline_cpu(baseline, 1),
         );
         table.add(
-            "ingest, CPU per record, with flushes and merges",
+            INGEST_CPU,
             microseconds_each(merged, records),
             self.goals.merged,
-            floor_cpu(floor, 3),
+            baseline_cpu(baseline, 3),
         );
         table.add(
             "the last flush and merges after the load, CPU per record",
@@ -139,16 +149,13 @@ impl Run<'_> {
             "",
             "",
         );
-        table.add("rate of four senders that share the machine", rate, "", "");
+        table.add(RATE, thousands((rate / 100.0).round() as usize * 100), "", "");
+        table.add("batches that had to be retried", load.pushed_back.to_string(), "", "");
+        table.add(SENT_BYTES, (baseline.sent_bytes / records).to_string(), "", "");
+        table.add(DISK_BYTES, each(disk), self.goals.disk, each(baseline.zstd[&3].bytes as u64));
+        table.add("the same with the write-ahead log", each(disk_with_log), "", "");
         table.add(
-            "bytes on disk a record",
-            each(disk),
-            self.goals.disk,
-            each(floor.zstd[&3].bytes as u64),
-        );
-        table.add("the same with the log that is kept ready", each(disk_with_log), "", "");
-        table.add(
-            "peak memory, ingest",
+            INGEST_MEMORY,
             megabytes(self.program.peak_memory_bytes()),
             self.goals.memory,
             "",
@@ -156,21 +163,21 @@ impl Run<'_> {
     }
 
     fn measure_queries(&mut self) {
-        for question in (Sent { workload: self.workload, floor: self.floor }).questions() {
+        for question in (Sent { workload: self.workload, baseline: self.baseline }).questions() {
             self.table.add_cost(&question.name, &cost(&self.program, &question), question.goal);
         }
         let memory = self.program.peak_memory_bytes();
-        self.table.add("peak memory, with queries", megabytes(memory), self.goals.memory, "");
+        self.table.add(QUERY_MEMORY, megabytes(memory), self.goals.memory, "");
     }
 
     /// The same queries on records in memory, in a new program that does not flush.
     fn measure_memtable(&mut self, core: Option<usize>) {
         let workload =
             Workload { records: self.workload.records.min(LIVE_RECORDS), ..*self.workload };
-        let floor = Floor::measure(&workload);
+        let baseline = Baseline::measure(&workload);
         let program = Program::start(NOTHING_IS_SEALED, core).expect("the program starts");
         load::send(&program, &workload);
-        for question in (Sent { workload: &workload, floor: &floor }).questions_in_memory() {
+        for question in (Sent { workload: &workload, baseline: &baseline }).questions_in_memory() {
             let name = format!("of {} records in memory: {}", workload.records, question.name);
             self.table.add_cost(&name, &cost(&program, &question), "");
         }
@@ -228,8 +235,8 @@ fn cost(program: &Program, question: &Question) -> Cost {
     }
 }
 
-fn floor_cpu(floor: &Floor, level: i32) -> String {
-    microseconds_each(floor.cpu(level), floor.records)
+fn baseline_cpu(baseline: &Baseline, level: i32) -> String {
+    microseconds_each(baseline.cpu(level), baseline.records)
 }
 
 /// Flushes, and merges until no merge is due.

@@ -56,7 +56,7 @@ fn send(program: &Program, path: &str, kind: &str, body: &[u8]) {
 pub(crate) fn measure(seed: u64, count: usize, core: Option<usize>) -> Table {
     let mut table = Table::default();
     let lines = Vec::from_iter((0..count as u64).map(|at| (at, Form::Java.line(seed, at))));
-    let mut floor = None;
+    let mut baseline = None;
     for (name, sender) in SENDERS {
         say(&format!("protocols: {name}"));
         let program = Program::start("syslog = \"127.0.0.1:0\"", core).expect("the program starts");
@@ -66,7 +66,7 @@ pub(crate) fn measure(seed: u64, count: usize, core: Option<usize>) -> Table {
         poll("all lines to be stored", || (stored() >= count).then_some(()));
         flush_and_merge(&program);
         let cpu = program.cpu().since(&before);
-        let ratio = cpu.as_secs_f64() / floor.get_or_insert(cpu).as_secs_f64();
+        let ratio = cpu.as_secs_f64() / baseline.get_or_insert(cpu).as_secs_f64();
         let own = format!("{} ({ratio:.2} times)", microseconds_each(cpu, count));
         table.add(&format!("{name}: CPU a line"), own, "<= 1.3 times", "");
         let all = run_repeatedly(&program, &CheckedQuery::count("*", Expected::Count(count)));

@@ -160,6 +160,9 @@ impl CheckedQuery {
     /// The same query as the UI asks it.
     pub(crate) fn approximate(mut self) -> CheckedQuery {
         self.parameters.push(("approximate", true.to_string()));
+        if self.path.ends_with("/graph") {
+            self.parameters.push(("targets", true.to_string()));
+        }
         self
     }
 

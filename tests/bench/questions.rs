@@ -1,7 +1,7 @@
 //! Lists the measured queries of logs or spans, each with its name, goal and expected result.
 
 use crate::LOOKUPS;
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::queries::{CheckedQuery, Expected};
 use crate::random::Random;
 use crate::workload::bodies::{COMMON_WORD, RARE_EXPRESSION, RARE_WORD, is_rare};
@@ -12,6 +12,8 @@ const PAGE_RECORDS: usize = 100;
 const SERVICE: &str = "checkout";
 /// No generated record has this word.
 const ABSENT_WORD: &str = "zeppelin";
+/// No record matches this regular expression, and the index cannot narrow it.
+pub(crate) const ABSENT_EXPRESSION: &str = "/z[aeiou]+pp.l[0-9]+/";
 /// All generated records are later.
 const SINCE: &str = "--since=2026-06-01T00:00:00Z";
 
@@ -50,7 +52,7 @@ impl Question {
 #[derive(Clone, Copy)]
 pub(crate) struct Sent<'run> {
     pub(crate) workload: &'run Workload,
-    pub(crate) floor: &'run Floor,
+    pub(crate) baseline: &'run Baseline,
 }
 
 impl Sent<'_> {
@@ -63,7 +65,7 @@ impl Sent<'_> {
 
     /// The questions for records that are not flushed.
     pub(crate) fn questions_in_memory(self) -> Vec<Question> {
-        let journeys = &self.floor.journeys;
+        let journeys = &self.baseline.journeys;
         let journey = journeys.iter().position(|journey| journey.traced > 0);
         let journey = journey.expect("most journeys have a trace");
         let mut questions = vec![Question::repeated("by trace id", self.by_trace(journey))];
@@ -73,7 +75,7 @@ impl Sent<'_> {
     }
 
     fn ids(self) -> Vec<Question> {
-        let journeys = &self.floor.journeys;
+        let journeys = &self.baseline.journeys;
         let has_both = |at: &usize| journeys[*at].traced > 0 && journeys[*at].requested > 0;
         let sent: Vec<usize> = (0..journeys.len()).filter(has_both).collect();
         let mut random = Random::of(self.workload.seed, 0x1d5);
@@ -112,16 +114,20 @@ impl Sent<'_> {
 
     fn by_trace(self, journey: usize) -> CheckedQuery {
         let query = format!("trace:{}", self.workload.ids(journey as u64).trace_hex());
-        CheckedQuery::search(query, 1_000, Expected::Records(self.floor.journeys[journey].traced))
+        CheckedQuery::search(
+            query,
+            1_000,
+            Expected::Records(self.baseline.journeys[journey].traced),
+        )
     }
 
     fn words(self) -> Vec<Question> {
-        let rare = (0..self.floor.records as u64).filter(|record| is_rare(*record)).count();
-        let common = self.floor.services.values().map(|(_, sought)| sought).sum();
+        let rare = (0..self.baseline.records as u64).filter(|record| is_rare(*record)).count();
+        let common = self.baseline.services.values().map(|(_, sought)| sought).sum();
         let expression = format!("/{RARE_EXPRESSION}/");
         let count = CheckedQuery::count(COMMON_WORD, Expected::Count(common));
         vec![
-            page(&format!("rare word ({rare} hits)"), RARE_WORD, rare).goal("<= 1 ms"),
+            page("rare word", RARE_WORD, rare).goal("<= 1 ms"),
             page("common word, newest 100", COMMON_WORD, common).goal("<= 3 ms"),
             page("rare regular expression over all", &expression, rare).goal("<= 100 ms"),
             Question::repeated("count of a common word", count),
@@ -199,7 +205,7 @@ impl Sent<'_> {
 
     fn counts(self) -> Vec<Question> {
         let (records, _) = self.of_service();
-        let everything = CheckedQuery::count("*", Expected::Count(self.floor.records));
+        let everything = CheckedQuery::count("*", Expected::Count(self.baseline.records));
         let service = CheckedQuery::count(format!("service:{SERVICE}"), Expected::Count(records));
         vec![
             self.newest(),
@@ -211,13 +217,13 @@ impl Sent<'_> {
     }
 
     fn per_minute(self, field: &str) -> Question {
-        let query = CheckedQuery::per_minute("*", field, self.floor.records);
+        let query = CheckedQuery::per_minute("*", field, self.baseline.records);
         Question::repeated(&format!("count by {field} per minute over all"), query)
     }
 
     /// Queries that compute results from rows. One of the counts uses the histogram instead.
     fn rows(self) -> Vec<Question> {
-        let all = Expected::InRows(self.floor.records);
+        let all = Expected::InRows(self.baseline.records);
         let table = if self.is_logs() { "logs" } else { "spans" };
         let sql = |name: &str, key: &str| {
             let statement = format!("SELECT {key}, count(*) FROM {table} GROUP BY 1");
@@ -233,7 +239,7 @@ impl Sent<'_> {
         ];
         if self.is_logs() {
             let parse = "| parse 'after <ms>ms' | avg(ms), count() by service";
-            let patterns = CheckedQuery::patterns("*", self.floor.records);
+            let patterns = CheckedQuery::patterns("*", self.baseline.records);
             questions.extend([
                 pipe("pipe: parse a number from all messages", parse),
                 Question::once("patterns of all messages, the first time", vec![patterns.clone()]),
@@ -252,7 +258,11 @@ impl Sent<'_> {
     /// Number of records of the searched service, and of those that match.
     fn of_service(self) -> (usize, usize) {
         let service = SERVICES.iter().position(|service| service.name == SERVICE);
-        self.floor.services.get(&service.expect("one of the services")).copied().unwrap_or_default()
+        self.baseline
+            .services
+            .get(&service.expect("one of the services"))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// A workload with other ids.
@@ -271,7 +281,7 @@ pub(crate) fn absent_texts(word: &str, other: &str) -> Vec<Question> {
         absent_word(),
         no_match("a phrase", &format!("\"{word} {other}\"")),
         no_match("a substring", "*eppeli*"),
-        no_match("a regular expression", "/z[aeiou]+pp.l[0-9]+/"),
+        no_match("a regular expression", ABSENT_EXPRESSION),
         no_match("words of different records", &format!("{word} {other}")),
     ]
 }

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::harness::{post, say};
 use crate::load;
 use crate::measurements::flush_and_merge;
@@ -27,7 +27,7 @@ pub(crate) fn measure(seed: u64, logs: usize, spans: usize, core: Option<usize>)
     over_all(&program, "spans", &mut table);
     say("relations over spans and logs");
     load::send(&program, &logs);
-    let sent = Floor::measure(&spans).journeys;
+    let sent = Baseline::measure(&spans).journeys;
     let joined: Vec<usize> = (0..sent.len()).filter(|at| sent[*at].requested > 0).collect();
     let every = (joined.len() / MATCHES).max(1);
     let chosen: Vec<usize> = joined.into_iter().step_by(every).take(MATCHES).collect();

@@ -339,7 +339,7 @@ pub(crate) fn core() -> Option<usize> {
     (cores > 1 && pins).then_some(cores - 1)
 }
 
-/// A sentence about the machine and the settings.
+/// Describes the machine, and the cores that the server may use.
 pub(crate) fn machine(core: Option<usize>) -> String {
     let model = value_of("/proc/cpuinfo", "model name")
         .unwrap_or_else(|| "a processor without a name".to_owned());
@@ -347,10 +347,9 @@ pub(crate) fn machine(core: Option<usize>) -> String {
     let memory_kilobytes: f64 = value_of("/proc/meminfo", "MemTotal")
         .and_then(|text| text.strip_suffix(" kB")?.parse().ok())
         .unwrap_or(f64::NAN);
-    let pinned = core.map_or("not pinned".to_owned(), |core| format!("pinned to core {core}"));
+    let used = if core.is_some() { "one" } else { "all" };
     format!(
-        "{cores} cores of {model}, {:.0} GB of memory; the server {pinned}, its settings the \
-         defaults.",
+        "The server had {used} of {cores} cores of\n{model}, with {:.0} GB of memory.",
         memory_kilobytes / 1e6
     )
 }

@@ -7,8 +7,18 @@ use crate::queries::Cost;
 /// The figures for logs or for spans.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    rows: Vec<[String; 5]>,
+    rows: Vec<Row>,
     wrong: Vec<String>,
+}
+
+/// One measurement, formatted.
+#[derive(Debug)]
+pub(crate) struct Row {
+    name: String,
+    pub(crate) figure: String,
+    goal: String,
+    pub(crate) baseline: String,
+    latency: String,
 }
 
 impl Table {
@@ -17,15 +27,15 @@ impl Table {
         name: &str,
         figure: impl Into<String>,
         goal: &str,
-        floor: impl Into<String>,
+        baseline: impl Into<String>,
     ) {
-        self.rows.push([
-            name.to_owned(),
-            figure.into(),
-            goal.to_owned(),
-            floor.into(),
-            String::new(),
-        ]);
+        self.rows.push(Row {
+            name: name.to_owned(),
+            figure: figure.into(),
+            goal: goal.to_owned(),
+            baseline: baseline.into(),
+            latency: String::new(),
+        });
     }
 
     pub(crate) fn add_cost(&mut self, name: &str, cost: &Cost, goal: &str) {
@@ -39,8 +49,19 @@ impl Table {
             milliseconds(cost.p99),
             cost.queries_run
         );
-        self.rows.push([name.to_owned(), figure, goal.to_owned(), String::new(), latency]);
+        self.rows.push(Row {
+            name: name.to_owned(),
+            figure,
+            goal: goal.to_owned(),
+            baseline: String::new(),
+            latency,
+        });
         self.wrong.extend(cost.wrong.iter().map(|wrong| format!("{name}: {wrong}")));
+    }
+
+    /// Finds the first row with this name.
+    pub(crate) fn row(&self, name: &str) -> Option<&Row> {
+        self.rows.iter().find(|row| row.name == name)
     }
 
     /// Adds the description of a wrong result.
@@ -55,9 +76,9 @@ impl Table {
 
 impl std::fmt::Display for Table {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        writeln!(f, "| figure | needle | goal | floor | p50 / p99 |\n|---|---|---|---|---|")?;
-        for [name, figure, goal, floor, latency] in &self.rows {
-            writeln!(f, "| {name} | {figure} | {goal} | {floor} | {latency} |")?;
+        writeln!(f, "| figure | needle | goal | baseline | p50 / p99 |\n|---|---|---|---|---|")?;
+        for Row { name, figure, goal, baseline, latency } in &self.rows {
+            writeln!(f, "| {name} | {figure} | {goal} | {baseline} | {latency} |")?;
         }
         Ok(())
     }
@@ -74,7 +95,17 @@ pub(crate) fn milliseconds(time: Duration) -> String {
 
 /// The average time.
 pub(crate) fn microseconds_each(time: Duration, many: usize) -> String {
-    format!("{:.2} us", time.as_secs_f64() * 1e6 / many as f64)
+    let microseconds = time.as_secs_f64() * 1e6 / many as f64;
+    let decimals = if microseconds < 2.0 { 2 } else { 1 };
+    format!("{microseconds:.decimals$} µs")
+}
+
+/// Formats a number with commas, as in 2,400,000.
+pub(crate) fn thousands(number: usize) -> String {
+    match number {
+        ..1_000 => number.to_string(),
+        _ => format!("{},{:03}", thousands(number / 1_000), number % 1_000),
+    }
 }
 
 pub(crate) fn megabytes(bytes: u64) -> String {

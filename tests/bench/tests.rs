@@ -1,8 +1,10 @@
-//! Runs the tests of the generator and of the comparison. `make soak` also runs all measurements at
-//! a small size, and checks that their results are correct.
+//! Tests the generator, the comparison and the writer of the manual. `make soak` also runs all
+//! measurements at a small size, and checks that their results are correct.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod baseline;
+mod blocks;
+mod causes;
 mod comparison;
 mod comparison_tests;
 mod crash;
@@ -11,7 +13,10 @@ mod generator_tests;
 mod journeys;
 mod lines;
 mod load;
+mod manual;
+mod manual_tests;
 mod measurements;
+mod overview;
 mod pages;
 mod pair;
 mod paired_cost;
@@ -41,7 +46,7 @@ const REPEATS_MAX: f64 = 2.0;
 #[test]
 #[ignore = "needs soak"]
 fn logs_can_be_measured_with_correct_results() {
-    measures_correctly(Signal::Logs, "rare word (1 hits)");
+    measures_correctly(Signal::Logs, "rare word");
 }
 
 #[test]
@@ -71,22 +76,23 @@ fn tails_receive_every_record() {
 
 fn measures_correctly(signal: Signal, row: &str) {
     let workload = Workload { signal, seed: 3, records: RECORDS };
-    let measurements::Measured { floor, table, shard } = measurements::measure(&workload, None);
+    let measurements::Measured { baseline, table, shard } =
+        measurements::measure(&workload, measurements::Depth::All, None);
     assert!(shard.contains("all columns"), "{shard}");
     assert!(table.wrong().is_empty(), "{:#?}", table.wrong());
     let text = table.to_string();
     assert!(text.contains(row), "{text}");
     assert!(text.contains(&format!("all {RECORDS}, once each")), "{text}");
-    assert_eq!(floor.records, RECORDS);
-    assert!(floor.services.values().any(|(_, sought)| *sought > 0), "some records are sought");
-    assert!(floor.zstd[&3].bytes < floor.sent_bytes);
+    assert_eq!(baseline.records, RECORDS);
+    assert!(baseline.services.values().any(|(_, sought)| *sought > 0), "some records are sought");
+    assert!(baseline.zstd[&3].bytes < baseline.sent_bytes);
 }
 
 #[test]
 #[ignore = "needs soak"]
 fn text_lines_and_pages_can_be_measured_with_correct_results() {
     for (table, row) in [
-        (lines::measure(3, 600, None), "Java: bytes a line"),
+        (lines::measure(3, 600, None), "WideJson: bytes on disk a line"),
         (protocols::measure(3, 600, None), "Loki push: CPU a line"),
         (teams::measure(3, 3_000, None), "12 fields, a phrase"),
         (redaction::measure(3, 100, 1, None), "Spans by OTLP"),

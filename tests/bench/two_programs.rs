@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use needle_test_support::text_lines::Form;
 
-use crate::baseline::Floor;
+use crate::baseline::Baseline;
 use crate::comparison::{Comparison, Round, Sample};
 use crate::harness::say;
 use crate::measurements::{LIVE_RECORDS, NOTHING_IS_SEALED, flush_and_merge};
@@ -85,18 +85,19 @@ impl Dataset {
             name: format!("{:?}", workload.signal),
             records: workload.records,
             is_flushed: true,
-            questions: Sent { workload: &workload, floor: &Floor::measure(&workload) }.questions(),
+            questions: Sent { workload: &workload, baseline: &Baseline::measure(&workload) }
+                .questions(),
             requests: Requests::Otlp(workload),
         }
     }
 
     fn in_memory(workload: Workload) -> Dataset {
-        let floor = Floor::measure(&workload);
+        let baseline = Baseline::measure(&workload);
         Dataset {
             name: format!("{:?} in memory", workload.signal),
             records: workload.records,
             is_flushed: false,
-            questions: Sent { workload: &workload, floor: &floor }.questions_in_memory(),
+            questions: Sent { workload: &workload, baseline: &baseline }.questions_in_memory(),
             requests: Requests::Otlp(workload),
         }
     }
@@ -120,7 +121,7 @@ impl Dataset {
     fn measure(&self, setup: &Setup, round: &Round) -> Vec<Sample> {
         say(&format!("{}: round {}", self.name, round.number + 1));
         self.samples(setup, round)
-            .unwrap_or_else(|failure| vec![self.sample(INGEST_CPU, "us", Err(failure))])
+            .unwrap_or_else(|failure| vec![self.sample(INGEST_CPU, "µs", Err(failure))])
     }
 
     fn samples(&self, setup: &Setup, round: &Round) -> Result<Vec<Sample>, Failure> {
@@ -131,7 +132,7 @@ impl Dataset {
 
         let ingest = programs.in_turn(turn, |program| self.ingest(program)).both()?;
         let mut samples = vec![
-            self.sample(INGEST_CPU, "us", Ok(ingest.map(|it| it.cpu_microseconds_each))),
+            self.sample(INGEST_CPU, "µs", Ok(ingest.map(|it| it.cpu_microseconds_each))),
             self.sample("peak memory, ingest", "MB", Ok(ingest.map(|it| it.memory_megabytes))),
         ];
         if self.is_flushed {

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use needle_test_support::generated::assert_current;
+use needle_test_support::generated::{assert_current, list_item};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use crate::harness::{Server, poll, post, request_with, stdout_of};
@@ -16,9 +16,11 @@ const PAGE_START: &str = "# Metrics
 
 <!-- `make docs` generates this page from the code. -->
 
-`GET /metrics` on the `http` listener returns these metrics in the text format of Prometheus, or of
-OpenMetrics if the client asks for it. Some metrics with labels appear only after their first event.
-[On call](on-call.md) says which ones to watch.
+To monitor needle, scrape `GET /metrics` on the `http` listener, as Prometheus text or OpenMetrics.
+[On call](on-call.md) says which metrics to watch.
+
+A metric that ends in `_total` is a counter. Labels are in braces. Some metrics with labels appear
+only after their first event.
 ";
 
 /// One connection too many is easy to open.
@@ -30,6 +32,18 @@ struct Metric {
     labels: BTreeSet<String>,
 }
 
+impl Metric {
+    /// Describes the metric for the page. `harness::metric` looks for its name and labels there.
+    fn entry(&self, name: &str) -> String {
+        let labels = Vec::from_iter(self.labels.iter().map(String::as_str)).join(",");
+        let labels = if labels.is_empty() { labels } else { format!("{{{labels}}}") };
+        let is_counter = self.kind == "counter";
+        assert_eq!(is_counter, name.ends_with("_total"), "the suffix of {name}");
+        let kind = if is_counter { String::new() } else { format!(" ({})", self.kind) };
+        format!("`{name}{labels}`{kind}: {}", self.help)
+    }
+}
+
 #[test]
 fn generated_metrics_page_is_current() {
     let cluster = Cluster::on_files();
@@ -39,21 +53,21 @@ fn generated_metrics_page_is_current() {
         ("Only with Kafka", with_kafka()),
         ("Only in a cluster", cluster.node("all").get("/metrics", &[]).text()),
     ];
-    let (mut page, mut listed) = (PAGE_START.to_owned(), BTreeSet::new());
+    let mut page = PAGE_START.to_owned();
+    let mut listed = BTreeSet::new();
     for (title, scrape) in sections {
-        page +=
-            &format!("\n## {title}\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n");
-        for (name, Metric { kind, help, labels }) in parse(&scrape) {
+        page += &format!("\n## {title}\n\n");
+        for (name, metric) in parse(&scrape) {
             if listed.insert(name.clone()) {
-                let labels = Vec::from_iter(labels).join(", ");
-                page += &format!("| `{name}` | {kind} | {labels} | {help} |\n");
+                page += &list_item(&metric.entry(&name));
             }
         }
     }
     let folders = ["ingest", "query", "src", "storage", "web/src"].map(Path::new);
     let mut missing: Vec<String> = folders.into_iter().flat_map(registered).collect();
     assert!(!missing.is_empty());
-    missing.retain(|help| !page.contains(help));
+    let unwrapped = page.replace("\n  ", " ");
+    missing.retain(|help| !unwrapped.contains(help));
     assert!(missing.is_empty(), "cause an event for these in `of_one_machine`: {missing:?}");
     assert_current("docs/metrics.md", &page);
 }
@@ -129,7 +143,7 @@ fn parse(scrape: &str) -> BTreeMap<String, Metric> {
             lines.filter_map(|line| line.split_once('{')).flat_map(|(_, all)| all.split(','));
         let labels =
             pairs.filter_map(|pair| pair.split_once('=')).filter(|(label, _)| *label != "le");
-        let labels = labels.map(|(label, _)| format!("`{label}`")).collect();
+        let labels = labels.map(|(label, _)| label.to_owned()).collect();
         (name.to_owned(), Metric { kind, help: help.to_owned(), labels })
     });
     metrics.collect()

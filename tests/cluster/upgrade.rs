@@ -13,7 +13,7 @@ use crate::harness::{StopOnDrop, let_pass, poll, say, try_get, try_post};
 use crate::nodes::{Cluster, Node};
 use crate::records::{BATCH_RECORDS, audit, batch};
 
-/// In the order of docs/cluster.md.
+/// In the order of docs/upgrading.md.
 const ROLES: [&str; 6] = ["query", "query", "index", "index", "ingest", "ingest"];
 const SENDERS: u64 = 3;
 

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Tests the compose files, the chart, the Terraform module, the alert rules and the dashboard.
+# Checks the workflows and the shell scripts.
 #
 #     sh tests/deploy/run.sh PROGRAM [arguments of pytest]
 #
@@ -12,7 +13,7 @@ CDPATH='' cd "$(dirname "$0")/../.."
 
 venv=$(sh deploy/dist/venv.sh tools/deploy-python tests/deploy/requirements.txt)
 TOOLS=$(dirname "$venv")
-PATH=$venv/bin:$TOOLS/deploy/bin:$TOOLS/minio/bin:$PATH
+PATH=$venv/bin:$TOOLS/deploy/bin:$TOOLS/linters/bin:$TOOLS/minio/bin:$PATH
 
 # Without the developer's variables and home folder, no tool finds a real cluster or account.
 home=$(mktemp -d)

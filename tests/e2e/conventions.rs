@@ -2,7 +2,7 @@
 //! causes.
 
 use needle_storage::model::conventions::{self as table, Convention, DURATIONS};
-use needle_test_support::generated::assert_current;
+use needle_test_support::generated::{assert_current, list_item};
 use serde_json::{Value, json};
 
 use crate::harness::{Server, stdout_of};
@@ -57,35 +57,37 @@ fn listed(keys: &[&str]) -> String {
     Vec::from_iter(keys.iter().map(|key| format!("`{key}`"))).join(", ")
 }
 
-/// A list that continues on a second line if it is too long for one.
-fn wrapped(list: &str) -> String {
-    match list.get(..97).filter(|_| list.len() > 98).and_then(|head| head.rfind(", ")) {
-        Some(end) => format!("{}\n {}", &list[..=end], &list[end + 1..]),
-        None => list.to_owned(),
-    }
-}
-
 #[test]
 fn the_page_of_attributes_is_current() {
     let mut page = "# Attributes
 
-Queries, journeys, services, context and causes give these keys the same meaning. If a record has
-several keys of a row, the first one counts. In a query, the key that is spelled like the name comes
-before all others; `status:503` also finds a log whose `status` is a word and whose code has another
-key. `make docs` generates this page.
+<!-- `make docs` generates this page from the code. -->
 
-| name in queries | meaning | OpenTelemetry | loggers, proxies and shippers |
-|---|---|---|---|
+Use these keys in your logs and spans, so that queries, journeys and root causes understand them.
+The keys of OpenTelemetry come first, and those of loggers, proxies and shippers follow in
+parentheses. If a record has several keys of an entry, the first one counts. Bold names are
+[fields in queries](query-language.md#fields).
+
 "
     .to_owned();
     for (name, meaning, Convention { standard, others }) in ROWS {
-        page += &format!("| {name} | {meaning} | {} | {} |\n", listed(standard), listed(others));
+        let mut entry = if name.is_empty() { String::new() } else { format!("**{name}**, ") };
+        entry += &format!("{meaning}:");
+        if !standard.is_empty() {
+            entry += &format!(" {}", listed(standard));
+        }
+        if !others.is_empty() {
+            entry += &format!(" ({})", listed(others));
+        }
+        page += &list_item(&entry);
     }
     page += "
-An attribute of a record may be about another process, such as the `pod` that an operator restarts.
-So the resource comes first for the last column of `instance`, `pod`, `namespace`, `host`, `version`
-and `env`. Loggers also use the last column of exceptions for other errors, so `has:exception` tests
-only the keys of OpenTelemetry. Error groups read all of them.
+A query prefers the key that is spelled like the name, but `status:503` also finds a log whose
+`status` is a word and whose code has another key.
+
+For the keys in parentheses of `instance`, `pod`, `namespace`, `host`, `version` and `env`, the
+resource comes first, because a record may be about another process. `has:exception` tests only the
+keys of OpenTelemetry, because loggers use the others for any error. Error groups read all of them.
 
 ## Durations
 
@@ -111,7 +113,7 @@ own unit. A number without any unit is no duration; `attr.duration` reads it.
 A query for one key of a line also finds the others. `attr.exact.` before a key leaves them out.
 
 ";
-    page.extend(table::SAME_ATTRIBUTE.map(|keys| format!("- {}\n", wrapped(&listed(keys)))));
+    page.extend(table::SAME_ATTRIBUTE.map(|keys| list_item(&listed(keys))));
     assert_current("docs/attributes.md", &page);
 }
 

@@ -1,12 +1,14 @@
 //! Tests the deletion by a condition, the confirmation of a retention, and that deleted text is in
 //! no answer and no file.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use needle_test_support::files::files_with;
 use needle_test_support::planted::{self, SECRET};
 use serde_json::{Value, json};
 
 use crate::guard::{as_caller, send, token};
-use crate::harness::{Answer, Server, metric, needle, poll, request, run, stdout_of};
+use crate::harness::{Answer, Server, StopOnDrop, metric, needle, poll, request, run, stdout_of};
 use crate::otlp::{MS, configured, now};
 
 fn delete(server: &Server, parameters: &[(&str, &str)]) -> Answer {
@@ -213,4 +215,27 @@ fn a_retention_that_would_delete_one_record_waits_for_its_own_confirmation() {
         (as_caller(&server, "GET", "/api/v1/count", &admin).json()["count"] == 1).then_some(())
     });
     assert!(server.process().stderr().contains("retention.confirm"));
+}
+
+#[test]
+fn a_deletion_and_a_flush_do_not_wait_for_senders_to_pause() {
+    let server = Server::start();
+    logins(&server);
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let _stop = StopOnDrop(&stop);
+        for _ in 0..4 {
+            scope.spawn(|| {
+                while !stop.load(Ordering::Relaxed) {
+                    server.send_lines(&[aged(0, "busy")]);
+                }
+            });
+        }
+        poll("the senders", || (metric(&server, "needle_storage_live_records") > 50).then_some(()));
+        delete(&server, &[("q", "user.id:u-4711")]).expect(200);
+        server.flush();
+        // One for each call, and one more if the flush interval has passed.
+        assert!(metric(&server, "needle_storage_seals_total") <= 3);
+    });
+    assert_eq!(server.search("login").len(), 1);
 }

@@ -50,17 +50,30 @@ pub(crate) enum Kind {
 /// The files of this type. The first byte of each input determines whether its checksums are fixed.
 pub(crate) fn of_store(kind: Kind) -> Vec<Vec<u8>> {
     static FILES: LazyLock<Vec<(PathBuf, Vec<u8>)>> = LazyLock::new(written);
+    static RELEASED: LazyLock<Vec<(PathBuf, Vec<u8>)>> = LazyLock::new(released);
     let extension = match kind {
         Kind::Log => "wal",
         Kind::Shard => "parquet",
         Kind::IdIndex => "ids",
     };
-    let files =
-        FILES.iter().filter(|(path, _)| path.extension().is_some_and(|found| found == extension));
+    let files = FILES
+        .iter()
+        .chain(&*RELEASED)
+        .filter(|(path, _)| path.extension().is_some_and(|found| found == extension));
     files.flat_map(|(_, bytes)| [0, 1].map(|first| [&[first], bytes.as_slice()].concat())).collect()
 }
 
-/// The files of a store with flushed and merged shards, and with records in the log.
+/// Reads the small files that released versions wrote, for the parsers of their formats.
+fn released() -> Vec<(PathBuf, Vec<u8>)> {
+    const BYTES_MAX: usize = 11 << 10;
+    let folders = ["../compat/2e06faa/folder", "../compat/608b8a4/data"];
+    let mut files = folders.map(|folder| contents_below(Path::new(folder))).concat();
+    files.retain(|(_, bytes)| bytes.len() <= BYTES_MAX);
+    assert!(!files.is_empty(), "there are no files in {folders:?}");
+    files
+}
+
+/// The files of a store with flushed shards, and with records in the log.
 fn written() -> Vec<(PathBuf, Vec<u8>)> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let folder = tempfile::tempdir().unwrap();
@@ -99,7 +112,12 @@ fn written() -> Vec<(PathBuf, Vec<u8>)> {
             }
         }
     });
-    let mut files: Vec<(PathBuf, Vec<u8>)> = files_below(folder.path())
+    contents_below(folder.path())
+}
+
+/// Reads the files of a data folder, in the order of their paths.
+fn contents_below(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut files: Vec<(PathBuf, Vec<u8>)> = files_below(folder)
         .into_iter()
         .filter_map(|path| {
             let mut bytes = std::fs::read(&path).ok()?;
@@ -114,7 +132,8 @@ fn written() -> Vec<(PathBuf, Vec<u8>)> {
     files
 }
 
-fn files_below(folder: &Path) -> Vec<PathBuf> {
+/// Lists the files in a folder and in all folders below it.
+pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {

@@ -107,19 +107,27 @@ fn head_of_run(bytes: &mut [u8], header: usize, tables_end: usize) {
     put(bytes, header - 4, sum);
 }
 
+/// Returns the positive number after the first occurrence of a key.
+fn number_after(bytes: &[u8], key: &str) -> Option<usize> {
+    let rest = &bytes[memmem::find(bytes, key.as_bytes())? + key.len()..];
+    let digits: String =
+        rest.iter().map(|byte| char::from(*byte)).take_while(char::is_ascii_digit).collect();
+    digits.parse().ok().filter(|number| *number > 0)
+}
+
+/// Fixes the checksum of the tail of a compound shard, which begins with its directory.
+pub(crate) fn compound(bytes: &mut [u8]) {
+    const KEY: &str = "\"directory\":";
+    let key = memmem::rfind(bytes, KEY.as_bytes());
+    if let Some(before) = key.and_then(|at| number_after(&bytes[at..], KEY)) {
+        tail(bytes, before);
+    }
+}
+
 /// Fixes the checksum table of a shard, and the checksum of its tail.
 pub(crate) fn shard(bytes: &mut [u8]) {
-    const TAIL: &[u8] = b"needle.tail\x18\x08";
     let Some(table) = memmem::rfind(bytes, b"{\"block_bytes\":") else { return };
-    let number = |name: &str| {
-        let at = memmem::find(&bytes[table..], name.as_bytes())? + table + name.len();
-        let digits: String = bytes[at..]
-            .iter()
-            .map(|byte| char::from(*byte))
-            .take_while(char::is_ascii_digit)
-            .collect();
-        digits.parse::<usize>().ok().filter(|number| *number > 0)
-    };
+    let number = |key: &str| number_after(&bytes[table..], key);
     let (Some(block_bytes), Some(before)) = (number("\"block_bytes\":"), number("\"bytes\":"))
     else {
         return;
@@ -138,6 +146,12 @@ pub(crate) fn shard(bytes: &mut [u8]) {
     if let Some(place) = bytes.get_mut(sums..sums + text.len()) {
         place.copy_from_slice(text.as_bytes());
     }
+    tail(bytes, before);
+}
+
+/// Fixes the checksum of all that follows the first `before` bytes.
+fn tail(bytes: &mut [u8], before: usize) {
+    const TAIL: &[u8] = b"needle.tail\x18\x08";
     let Some(at) = memmem::rfind(bytes, TAIL)
         .map(|at| at + TAIL.len())
         .filter(|at| at + 8 <= bytes.len() && *at >= before)

@@ -1,8 +1,8 @@
 //! Runs a target with libFuzzer, which keeps inputs that reach new code. `FUZZ_TARGET` is the name
 //! of the target. Its seeds and words are written to the folder `FUZZ_SEEDS` first. `make fuzz`
-//! sets both.
+//! sets both. With `FUZZ_LIST`, it only prints the names of all targets.
 #![no_main]
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
+#![allow(clippy::unwrap_used, clippy::print_stderr, clippy::print_stdout)]
 
 use std::sync::LazyLock;
 
@@ -17,6 +17,10 @@ static TARGET: LazyLock<&'static Target> = LazyLock::new(|| {
 });
 
 fn begin() {
+    if std::env::var_os("FUZZ_LIST").is_some() {
+        println!("{}", TARGETS.map(|target| target.name).join("\n"));
+        std::process::exit(0);
+    }
     let seeds = (TARGET.seeds)();
     if let Some(folder) = std::env::var_os("FUZZ_SEEDS").map(std::path::PathBuf::from) {
         std::fs::create_dir_all(&folder).unwrap();

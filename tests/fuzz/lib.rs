@@ -7,6 +7,7 @@
 //! regression test in the fixed crate.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
+mod examples;
 mod files;
 mod fix_checksums;
 mod limits;

@@ -1,36 +1,74 @@
 #!/bin/sh
-# Every target, or TARGET=, under libFuzzer: for RUNS inputs or DURATION seconds each, of SEED. What takes a new branch is
-# kept below the target folder, in fuzz/<target>; INPUT= is tried alone.
+# Runs every target, or those in TARGET, with libFuzzer: each for RUNS inputs or DURATION seconds,
+# from SEED. Ends with a table, and exits with 1 if a target has failed. INPUT tests only that file.
+# The folder fuzz/<target> in Cargo's target folder keeps the log and the inputs with new coverage.
 set -eu
 cd "$(dirname "$0")/../.."
-targets="${TARGET:-otlp_logs otlp_traces otlp_logs_json otlp_traces_json json_logs text_logs flushed query log shard id_index catalog framing http terminal
-    syslog forward journald gelf loki elasticsearch hec datadog zipkin jaeger kafka logql traceql}"
 cargo="${CARGO:-cargo}"
 
-# Only our crates are built again: with counters for the branches that are taken, and with checks for numbers that overflow.
+# Only our crates are built again, with coverage counters and overflow checks.
 set -- build --release --example guided --workspace --features needle-fuzz/guided
-for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web needle-fuzz; do
+for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web \
+    needle-fuzz; do
     set -- "$@" --config "profile.release.package.$package.overflow-checks=true"
 done
 RUSTC_WORKSPACE_WRAPPER="$PWD/tests/fuzz/instrument.sh" $cargo "$@"
 folder=$(realpath "${CARGO_TARGET_DIR:-target}")
+guided="$folder/release/examples/guided"
 INPUT=${INPUT:+$(realpath "$INPUT")}
 cd tests/fuzz
 
+known=$(FUZZ_LIST=1 "$guided")
+targets="${TARGET:-$known}"
 for target in $targets; do
-    work="$folder/fuzz/$target"
-    mkdir -p "$work/kept"
-    export FUZZ_TARGET="$target"
-    if [ -n "${INPUT:-}" ]; then
-        "$folder/release/examples/guided" "$INPUT"
-        continue
+    if ! echo "$known" | grep -qxF -e "$target"; then
+        printf 'there is no target %s: use one of\n%s\n' "$target" "$known" >&2
+        exit 2
     fi
-    echo "== $target"
-    # What is longest, the seeds and the words are written by the first start, which tries nothing.
-    FUZZ_SEEDS="$work/seeds" "$folder/release/examples/guided" -runs=0 >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
-    "$folder/release/examples/guided" "$work/kept" "$work/seeds" -dict="$work/seeds.words" -seed="${SEED:-1}" -runs="${RUNS:--1}" \
-        -max_total_time="${DURATION:-600}" -max_len="$(cat "$work/seeds.longest")" -timeout=60 -rss_limit_mb=2048 -artifact_prefix="$work/" \
-        -print_final_stats=1 -verbosity=1 >>"$work/log" 2>&1 || { tail -40 "$work/log" >&2; exit 1; }
-    tail -25 "$work/log" | grep -E '^(stat::number_of_executed_units|stat::peak_rss_mb|Done|#)' || true
-    echo "$(ls "$work/seeds" | wc -l) seeds, $(ls "$work/kept" | wc -l) kept"
 done
+
+# Runs the target FUZZ_TARGET in the folder $work.
+fuzz() {
+    if [ -n "$INPUT" ]; then
+        "$guided" -timeout=60 -print_final_stats=1 "$INPUT"
+        return
+    fi
+    # The first start only writes the seeds, the words and the maximum length.
+    rm -rf "$work/seeds"
+    FUZZ_SEEDS="$work/seeds" "$guided" -runs=0 -verbosity=0 -artifact_prefix="$work/" || return
+    "$guided" "$work/kept" "$work/seeds" -dict="$work/seeds.words" -seed="${SEED:-1}" \
+        -runs="${RUNS:--1}" -max_total_time="${DURATION:-600}" \
+        -max_len="$(cat "$work/seeds.longest")" -timeout=60 -rss_limit_mb=2048 \
+        -artifact_prefix="$work/" -print_final_stats=1
+}
+
+# Prints the group of a pattern in the last line of $log that matches it.
+last() {
+    LC_ALL=C sed -n "s/$1/\1/p" "$log" | tail -n 1
+}
+
+# libFuzzer handles Ctrl-C itself, so the loop would go on with the next target.
+trap 'exit 130' INT
+table='| target | inputs | edges | result |
+|---|---|---|---|'
+status=0
+for target in $targets; do
+    export FUZZ_TARGET="$target"
+    work="$folder/fuzz/$target"
+    log="$work/${INPUT:+input.}log"
+    mkdir -p "$work/kept"
+    echo "== $target" >&2
+    result=passed
+    if ! fuzz >"$log" 2>&1; then
+        tail -n 40 "$log" >&2
+        failing=$(last '.*Test unit written to \(.*\)')
+        result="failed: ${failing:-$log}"
+        status=1
+    fi
+    inputs=$(last '^stat::number_of_executed_units: *\([0-9]*\)')
+    edges=$(last '^#[0-9].* cov: \([0-9]*\) .*')
+    table="$table
+| $target | ${inputs:--} | ${edges:--} | $result |"
+done
+echo "$table"
+exit "$status"

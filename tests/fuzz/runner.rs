@@ -27,6 +27,13 @@ pub fn drive(target: &Target, effort: Effort) -> Result<u64, (Finding, Vec<u8>)>
     assert!(!seeds.is_empty(), "{} has no seeds", target.name);
     // One-time initialization must not count as memory of an input.
     for seed in &seeds {
+        // Both engines would cut a longer seed, and only test how it is rejected.
+        assert!(
+            seed.len() <= target.bytes_max,
+            "{} has a seed of {} bytes",
+            target.name,
+            seed.len()
+        );
         (target.read)(seed);
     }
     watch();

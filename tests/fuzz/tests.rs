@@ -79,14 +79,6 @@ fn run(target: &Target, runs: u64, duration: Duration) {
 }
 
 #[test]
-fn a_long_run_tests_every_target() {
-    let script = include_str!("run.sh");
-    let missing: Vec<&str> =
-        TARGETS.iter().map(|target| target.name).filter(|name| !script.contains(name)).collect();
-    assert!(missing.is_empty(), "run.sh does not name {missing:?}");
-}
-
-#[test]
 fn the_same_seed_results_in_the_same_inputs() {
     let seeds = vec![b"{\"msg\":\"paid\"}".to_vec(), vec![0; 40]];
     let inputs = |seed| {

@@ -1,17 +1,25 @@
 #!/bin/sh
 # Installs and uses the packages of `make dist`, outside the checkout.
 #
-#     [INTEROP_DATA=folder] sh tests/packages/run.sh DIST [arguments of pytest]
+#     [INTEROP_DATA=folder] [NO_SKIPS=1] sh tests/packages/run.sh DIST [arguments of pytest]
 #
 # It installs the tools that it can. A test whose tool or data is missing is reported as skipped.
+# With NO_SKIPS=1, the run then fails.
 set -eu
 
 if [ ! -f "${1:-}/SHA256SUMS" ]; then
     echo "error: '${1:-}' has no SHA256SUMS: pass the folder that 'make dist' has filled" >&2
     exit 2
 fi
-DIST=$(realpath -- "$1")
-INTEROP_DATA=${INTEROP_DATA:+$(realpath -m -- "$INTEROP_DATA")}
+# The realpath(1) of macOS has no option for a path that does not exist.
+absolute() {
+    case $1 in
+    /*) printf '%s\n' "$1" ;;
+    *) printf '%s\n' "$PWD/$1" ;;
+    esac
+}
+DIST=$(absolute "$1")
+INTEROP_DATA=${INTEROP_DATA:+$(absolute "$INTEROP_DATA")}
 export DIST INTEROP_DATA
 shift
 CDPATH='' cd "$(dirname "$0")/../.."
@@ -40,11 +48,10 @@ fi
 
 venv=$(sh deploy/dist/venv.sh packages-venv tests/packages/requirements.txt)
 
-linters=$(dirname "$venv")/actionlint
-PATH=$PATH:$linters/bin
-if ! has actionlint && has micromamba; then
-    micromamba create --quiet --yes --prefix "$linters" --channel conda-forge \
-        actionlint=1.7.12 shellcheck || not_installed actionlint
+# Zig links the programs of test_macho.py.
+if [ "$(uname -s)" = Linux ]; then
+    zig=$(sh deploy/dist/venv.sh zigbuild-venv deploy/dist/requirements.txt)
+    PATH=$PATH:$zig/bin
 fi
 
 exec "$venv/bin/python" -B -m pytest tests/packages "$@"

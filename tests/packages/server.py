@@ -15,6 +15,8 @@ import pytest
 
 from commands import ENVIRONMENT, REPOSITORY, TIMEOUT_S, Argument, require, run
 
+# GitHub's runners have it there too (actions/runner-images, install-chrome.sh for macOS).
+CHROME_ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"
 POLL_INTERVAL_S = 0.05
 REQUEST_ID = "7c1f4b52-93ad-4e06-b8d1-52e0a6c3f914"
 # What the journey of `send_request` shows. The service `billing` only logs.
@@ -47,7 +49,7 @@ class Server:
 
     def assert_browser_shows(self, request: str, texts: Sequence[str]) -> None:
         """Check the page of a journey."""
-        chromium = require(os.environ.get("CHROMIUM", "chromium"), "google-chrome")
+        chromium = require(os.environ.get("CHROMIUM", "chromium"), "google-chrome", CHROME_ON_MACOS)
         if not (REPOSITORY / "web/ui/node_modules/playwright-core").is_dir():
             pytest.skip("playwright-core is not installed: run `npm ci` in web/ui")
         variables = [f"CHROMIUM={chromium}", f"NEEDLE_URL={self.url}"]

@@ -11,6 +11,8 @@ from commands import package, require, run
 from overlay import DEB, Overlay, overlay
 from server import JOURNEY_TEXTS, REQUEST_ID, Server, serving
 
+pytestmark = pytest.mark.linux
+
 SETTINGS = "/etc/needle/needle.toml"
 UNIT = "/usr/lib/systemd/system/needle.service"
 ENABLED = "/etc/systemd/system/multi-user.target.wants/needle.service"

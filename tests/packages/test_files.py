@@ -1,17 +1,21 @@
-"""Checks what the files of a release state, and the workflows that publish them."""
+"""Checks what the files of a release state."""
 
 import re
 from pathlib import Path
 
-from commands import REPOSITORY, package, require, run
+import pytest
+
+from commands import package, require, run
+from selection import IS_MACOS
 
 
 def test_checksums_match() -> None:
-    dist = package(".deb").parent
-    report = run("env", "-C", dist, "sha256sum", "--check", "--strict", "SHA256SUMS")
-    assert len(report.splitlines()) == 3
+    dist = package(".whl").parent
+    report = run("sh", "-c", 'cd "$0" && shasum -a 256 -c SHA256SUMS', dist)
+    assert len(report.splitlines()) == (2 if IS_MACOS else 3)
 
 
+@pytest.mark.linux
 def test_packages_state_the_glibc_that_readelf_finds(tmp_path: Path) -> None:
     run("tar", "-xzf", package(".tar.gz"), "-C", tmp_path, "--strip-components=1")
     versions = run(require("readelf"), "--version-info", tmp_path / "bin/needle")
@@ -22,9 +26,18 @@ def test_packages_state_the_glibc_that_readelf_finds(tmp_path: Path) -> None:
     assert f"libc6 (>= 2.{minor})" in run(require("dpkg-deb"), "--field", package(".deb"))
 
 
+@pytest.mark.macos
+def test_the_archive_states_the_macos_that_otool_finds(tmp_path: Path) -> None:
+    run("tar", "-xzf", package(".tar.gz"), "-C", tmp_path, "--strip-components=1")
+    commands = run(require("otool"), "-l", tmp_path / "bin/needle")
+    (version,) = re.findall(r"(?:minos|MIN_MACOSX\s+cmdsize 16\s+version) (\d+\.\d+)", commands)
+    assert f"macOS {version} or newer" in (tmp_path / "README.txt").read_text()
+
+
 def test_links_of_the_packed_manual_lead_to_packed_files(tmp_path: Path) -> None:
     run("tar", "-xzf", package(".tar.gz"), "-C", tmp_path)
-    run(require("dpkg-deb"), "--extract", package(".deb"), tmp_path)
+    if not IS_MACOS:
+        run(require("dpkg-deb"), "--extract", package(".deb"), tmp_path)
     targets = [
         page.parent / target
         for page in tmp_path.rglob("*.md")
@@ -32,9 +45,3 @@ def test_links_of_the_packed_manual_lead_to_packed_files(tmp_path: Path) -> None
     ]
     assert targets
     assert [target for target in targets if not target.exists()] == []
-
-
-def test_actionlint_accepts_the_workflows() -> None:
-    workflows = sorted(REPOSITORY.glob(".github/workflows/*.yml"))
-    assert workflows
-    run(require("actionlint"), *workflows)

@@ -14,6 +14,7 @@ from commands import Argument, attempt, package, require, run
 from overlay import DEB, overlay
 from server import JOURNEY_TEXTS, REQUEST_ID, Server, serving
 
+PACKAGES = ["tarball", "wheel", pytest.param("deb", marks=pytest.mark.linux)]
 FREE_PORTS = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
 
 
@@ -30,7 +31,7 @@ class Installation:
         return [*self.enter, self.prefix / "bin/needle"]
 
 
-@pytest.fixture(scope="module", params=["tarball", "wheel", "deb"])
+@pytest.fixture(scope="module", params=PACKAGES)
 def installed(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Installation]:
@@ -81,10 +82,16 @@ def test_licenses_prints_the_notices(installed: Installation) -> None:
     assert [name for name in names if name not in notices] == []
 
 
+@pytest.mark.macos
+def test_licenses_include_the_crates_for_macos(installed: Installation) -> None:
+    assert "security-framework" in run(*installed.needle, "licenses")
+
+
 def test_manual_pages_open(installed: Installation) -> None:
-    man = [*installed.enter, require("man"), f"--manpath={installed.prefix}/share/man"]
+    man = [*installed.enter, require("man"), "-M", f"{installed.prefix}/share/man"]
     for page in ("needle", "needle-serve", "needle-trace"):
-        assert "SYNOPSIS" in run(*man, page)
+        # mandoc keeps its markup in a pipe (its man(1)): a backspace overstrikes a bold letter.
+        assert "SYNOPSIS" in re.sub(".\b", "", run(*man, page))
 
 
 def test_bash_loads_the_completions(installed: Installation) -> None:
@@ -100,18 +107,26 @@ def test_browser_shows_the_journey(server: Server) -> None:
     server.assert_browser_shows(REQUEST_ID, JOURNEY_TEXTS)
 
 
+def test_the_server_starts_its_program_again_for_sql(server: Server) -> None:
+    statement = "SELECT upper(service) FROM logs WHERE service = 'billing'"
+    assert "BILLING" in run(*server.needle, "sql", "--url", server.url, statement)
+
+
+@pytest.mark.public_data
 def test_terminal_shows_an_openstack_request(
     server: Server, openstack: tuple[str, list[str]]
 ) -> None:
     server.assert_terminal_shows(*openstack)
 
 
+@pytest.mark.public_data
 def test_browser_shows_an_openstack_request(
     server: Server, openstack: tuple[str, list[str]]
 ) -> None:
     server.assert_browser_shows(*openstack)
 
 
+@pytest.mark.public_data
 @pytest.mark.parametrize("installed", ["tarball"], indirect=True)
 def test_the_whole_openstack_folder_gives_a_journey(
     installed: Installation, tmp_path: Path

@@ -35,6 +35,7 @@ def test_a_second_run_writes_the_same_bytes_and_keeps_other_files(program: Path)
     }
 
 
+@pytest.mark.linux
 def test_a_wheel_for_another_glibc_is_replaced(program: Path, tmp_path: Path) -> None:
     run(*PACKAGE, "--program", program, "--out", tmp_path)
     (wheel,) = tmp_path.glob("*.whl")
@@ -43,16 +44,18 @@ def test_a_wheel_for_another_glibc_is_replaced(program: Path, tmp_path: Path) ->
     assert list(tmp_path.glob("*.whl")) == [wheel]
 
 
+@pytest.mark.linux
 def test_a_pre_release_has_the_version_of_each_format(program: Path, tmp_path: Path) -> None:
-    _, deb, wheel, _ = run(*PACKAGE, "--program", program, "--out", tmp_path).splitlines()
+    _, wheel, deb, _ = run(*PACKAGE, "--program", program, "--out", tmp_path).splitlines()
     assert Path(wheel).name.startswith("needle_logs-1.2.3rc1-")
     assert run(require("dpkg-deb"), "--field", deb, "Version") == "1.2.3~rc.1-1\n"
 
 
+@pytest.mark.linux
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        (b"\x7fELF", b"#!sh", "not a Linux program"),
+        (b"\x7fELF", b"#!sh", "not a Linux or macOS program"),
         (b"\x7fELF\x02", b"\x7fELF\x01", "processor is not supported"),
         (b"GLIBC_", b"OTHER_", "not dynamically linked with glibc"),
         (b"libc.so.6", b"libz.so.1", "needs libz.so.1"),
@@ -68,7 +71,7 @@ def test_a_wrong_program_is_refused(program: Path, old: bytes, new: bytes, messa
 def test_an_unusable_file_is_refused(program: Path) -> None:
     program.chmod(0o644)
     _assert_refused(program, "not executable")
-    program.write_bytes(program.read_bytes()[:1000])
+    program.write_bytes(program.read_bytes()[:100])
     _assert_refused(program, "truncated")
     program.unlink()
     _assert_refused(program, "no such file")

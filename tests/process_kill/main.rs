@@ -6,7 +6,6 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod heavy_queries;
-mod memory_limit;
 mod small;
 
 use std::sync::atomic::Ordering;
@@ -15,7 +14,7 @@ use std::time::Instant;
 use harness::{Server, poll};
 use memory_limit::Cage;
 use needle_test_support::campaign::{deadline, number, rounds};
-use needle_test_support::{harness, oracle, random, senders};
+use needle_test_support::{harness, memory_limit, oracle, random, senders};
 use oracle::{Oracle, Verdict};
 use random::Random;
 use senders::{GoneOnDrop, Round, found_record, wait_replayed};

@@ -22,20 +22,8 @@ const SENDERS: u64 = 8;
 /// Starts a server, in the control group of `cage` if there is one.
 fn spawn(cage: Option<&Cage>, data: &TempDir) -> Process {
     let any = "127.0.0.1:0";
-    let mut command = Command::new("sh");
-    let group = cage.map_or("/dev/null".into(), Cage::processes);
-    command.args(["-c", "echo $$ > \"$0\" && exec \"$@\""]).arg(group);
-    command.args([
-        program(),
-        "serve",
-        "--otlp-grpc",
-        any,
-        "--otlp-http",
-        any,
-        "--http",
-        any,
-        "--data",
-    ]);
+    let mut command = cage.map_or_else(|| Command::new(program()), |cage| cage.command(program()));
+    command.args(["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
     Process::spawn(command.arg(data.path()))
 }
 

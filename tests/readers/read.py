@@ -2,7 +2,6 @@
 
 import json
 import random
-import re
 import subprocess
 import sys
 import tempfile
@@ -20,7 +19,7 @@ import pyspark.sql
 
 ROWS = 3_000
 Row = tuple[int, int, int | None]
-MANUAL = Path(__file__).parents[2] / "docs/operations.md"
+VIEW = Path(__file__).parents[2] / "docs/lines.sql"
 
 
 def post(url: str, content_type: str, body: str) -> None:
@@ -110,7 +109,7 @@ def check_lines(program: str, data: Path) -> None:
         with serving(program, data, f"original_line_column = {setting}") as url:
             post(f"{url}/api/v1/logs", "text/plain", "\n".join(lines))
             post(f"{url}/api/v1/admin/flush", "application/json", "{}")
-    view = re.findall(r"```sql\n(.*?)```", MANUAL.read_text(), re.DOTALL)[0]
+    view = VIEW.read_text()
     duckdb.sql(view.replace("DIR", str(data)))
 
     def texts(column: str) -> list[str]:

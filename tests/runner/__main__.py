@@ -4,6 +4,7 @@ At the end it prints the slowest tests, the skipped ones, and the time of each s
 """
 
 import argparse
+import os
 import subprocess
 import sys
 import time
@@ -57,11 +58,13 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
 
     tools = ("tools", command("sh", "tests/tools.sh", "test" if goal == "soak" else goal))
     tests = ("Rust tests", rust_tests)
+    if goal == "soak" and suite == suites.named("production"):
+        return production_steps(report)
     if only or suite != suites.ALL:
         return [tools, (BUILD, lambda: cargo.build(suite.arguments)), tests]
     build = (BUILD, lambda: cargo.build_with_program(suite.arguments))
     if goal == "soak":
-        return [tools, build, tests, *benchmark_steps(report)]
+        return [tools, build, tests, *benchmark_steps(report), *production_steps(report)]
     if goal == "interop":
         readers = ("readers of Parquet", command("make", "readers"))
         loggers = ("real loggers", command("make", "test-loggers"))
@@ -98,6 +101,27 @@ def benchmark_steps(report: Report) -> list[Step]:
     return [
         ("build of the benchmarks", lambda: cargo.build([*selftest, "--bench", "figures"])),
         ("tests of the benchmarks", test),
+    ]
+
+
+def production_steps(report: Report) -> list[Step]:
+    """Runs a release build, or `PROGRAM`, for `MINUTES` as in production."""
+    suite = suites.named("production")
+
+    def test() -> None:
+        skipped = needs.select("soak", suite.folders).skipped
+        for reason, tests in skipped.items():
+            report.skipped[reason] = sorted({*tests, *report.skipped.get(reason, [])})
+        arguments = []
+        if not skipped and os.environ.get("MINUTES") != "0":
+            program = os.environ.get("PROGRAM") or cargo.build_release()
+            os.environ["PROGRAM"] = os.path.abspath(program)
+            arguments = ["--include-ignored", "--nocapture"]
+        cargo.test(suite.arguments, arguments, report.test_seconds)
+
+    return [
+        ("build of the production run", lambda: cargo.build(suite.arguments)),
+        ("production run", test),
     ]
 
 

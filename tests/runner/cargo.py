@@ -39,6 +39,14 @@ def build_with_program(targets: list[str]) -> None:
             )
 
 
+def build_release() -> str:
+    """Builds the program as `make install` does, and returns its path."""
+    plain = ["env", "-u", "RUSTC_WORKSPACE_WRAPPER", "-u", "NEEDLE_COMMIT", *CARGO]
+    options = ["--release", "--locked", "--message-format=json-render-diagnostics"]
+    events = [json.loads(line) for line in lines([*plain, "build", *options])]
+    return next(str(event["executable"]) for event in events if event.get("executable"))
+
+
 def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
     """Builds, and yields the name and the configuration of each crate.
 

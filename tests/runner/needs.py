@@ -25,7 +25,7 @@ class Need:
 
 
 MOUNT = 'd=$(mktemp -d); trap \'rmdir "$d"\' EXIT; mount -t tmpfs probe "$d" && umount "$d"'
-# The files of version 2 and version 1, as in tests/process_kill/memory_limit.rs.
+# The files of version 2 and version 1, as in tests/support/memory_limit.rs.
 CGROUP = """for f in needle-$$/memory.max memory/needle-$$/memory.limit_in_bytes; do
     f=/sys/fs/cgroup/$f; mkdir "${f%/*}" || continue
     test -e "$f" && found=1; rmdir "${f%/*}"

@@ -17,3 +17,20 @@ pub fn assert_current(path: &str, text: &str) {
     );
     std::fs::write(file, text).unwrap();
 }
+
+/// Wraps a text into lines of at most 100 columns, each with a prefix.
+pub fn wrapped(prefix: &str, text: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut().filter(|line| line.len() + word.len() < 100) {
+            Some(line) => line.extend([" ", word]),
+            None => lines.push(format!("{prefix}{word}")),
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
+/// Formats a text as an item of a Markdown list.
+pub fn list_item(text: &str) -> String {
+    wrapped("  ", text).replacen(' ', "-", 1)
+}

@@ -406,12 +406,10 @@ pub fn metric(server: &Server, series: &str) -> u64 {
         return value.parse().unwrap();
     }
     let (name, labels) = wanted;
-    let labels = Vec::from_iter(labels.keys().map(|label| format!("`{label}`"))).join(", ");
+    let labels = Vec::from_iter(labels.into_keys()).join(",");
     let manual = std::fs::read_to_string(repository().join("docs/metrics.md")).unwrap();
-    let is_listed = manual.lines().any(|row| {
-        row.starts_with(&format!("| `{name}` |")) && row.contains(&format!("| {labels} |"))
-    });
-    assert!(is_listed && !labels.is_empty(), "unknown metric {series}: see docs/metrics.md");
+    let is_listed = manual.contains(&format!("- `{name}{{{labels}}}`"));
+    assert!(is_listed, "unknown metric {series}: see docs/metrics.md");
     0
 }
 

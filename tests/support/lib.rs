@@ -12,6 +12,7 @@ pub mod generated;
 pub mod grafana;
 pub mod harness;
 pub mod kafka;
+pub mod memory_limit;
 pub mod oracle;
 pub mod planted;
 pub mod protocols;

@@ -407,3 +407,45 @@ fn a_documented_test_that_does_not_exist_is_found() {
     let named = "`store: a_full_disk_is_reported`, `a::a_full_disk_...`, `make test`, `a: b`";
     assert_violations(missing_tests, &[tests, (PAGE, named)], &[]);
 }
+
+#[test]
+fn a_broken_table_is_found() {
+    let check = |rest: &str, expected: &[&str]| {
+        let text = format!("| a | b |\n|---|--:|\n{rest}");
+        assert_violations(markdown::broken_tables, &[("a.md", &text)], expected);
+    };
+    check("\nText.\n| 1 | 2 |\n", &["a.md:5: a row outside a table"]);
+    check("| 1 |\n| `x | y` | 2 |\n", &["a.md:3: 1 cells", "a.md:4: 3 cells"]);
+    check("\n| a | b |\n|---|\n", &["a.md:5: 1 cells"]);
+    check("Text.\n", &["a.md:3: text becomes a row"]);
+    check("| `x \\| y` | |\n<!-- end -->\n\n````\n```\n| count()\n````\n", &[]);
+}
+
+#[test]
+fn a_dead_link_is_found() {
+    let check = |text: &str, expected: &[&str]| {
+        let other = "# The `--data` flag\n## Limits\n## Limits\n```sh\n# comment\n```\n";
+        let files = [("docs/a.md", text), ("b.md", other), ("docs/images/c.png", "")];
+        assert_violations(markdown::dead_links, &files, expected);
+    };
+    check("[b](b.md)", &["docs/a.md:1: b.md: no such file"]);
+    check("[b](../../b.md)", &["docs/a.md:1: ../../b.md: no such file"]);
+    check("`a\nb` ![c](images/c)", &["docs/a.md:2: images/c: no such file"]);
+    check("[b](../b.md#comment)", &["docs/a.md:1: ../b.md#comment: no such heading"]);
+    check("[`a`](#limits)", &["docs/a.md:1: #limits: no such heading"]);
+    check("# Own\n[a](#own) [b](../b.md#the---data-flag) [b](../b.md#limits-1)", &[]);
+    check("![c](images/c.png \"title\") [d](images/) [e](https://example.com/e.md)", &[]);
+    check("`[a-z](x)` ``a ` [b](x)``\n```\n[c](x)\n```\n", &[]);
+}
+
+#[test]
+fn a_long_manual_is_found() {
+    let long = "word ".repeat(markdown::MANUAL_WORDS_LIMIT - 1);
+    let check = |other: &str, expected: &[&str]| {
+        let files = [("docs/a.md", long.as_str()), (other, "word")];
+        assert_violations(markdown::long_manual, &files, expected);
+    };
+    check("README.md", &["README.md and docs/*.md: 42000 words"]);
+    check("docs/internals/a.md", &[]);
+    check("CHANGELOG.md", &[]);
+}

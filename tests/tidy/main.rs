@@ -7,6 +7,7 @@
 
 mod broken;
 mod import_cycles;
+mod markdown;
 mod source;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,7 +41,7 @@ const FILE_CODE_LINES_MAX: usize = 800;
 const FUNCTION_CODE_LINES_MAX: usize = 100;
 const LINE_COLUMNS_MAX: usize = 100;
 
-const RULES: [fn(&Repository) -> Vec<String>; 18] = [
+const RULES: [fn(&Repository) -> Vec<String>; 21] = [
     manifest_dependencies,
     code_dependencies,
     private_libraries,
@@ -59,6 +60,9 @@ const RULES: [fn(&Repository) -> Vec<String>; 18] = [
     unfinished_code,
     vague_names,
     missing_tests,
+    markdown::broken_tables,
+    markdown::dead_links,
+    markdown::long_manual,
 ];
 
 /// One test, because reading the repository takes longer than all rules.

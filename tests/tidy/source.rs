@@ -304,7 +304,8 @@ fn close(delimiter: Delimiter) -> &'static str {
     }
 }
 
-/// All text files of the repository, except build outputs and installed packages.
+/// Reads all files of the repository, except build outputs and installed packages. A binary file
+/// has an empty text, so that links to it can be checked.
 pub(crate) fn texts(root: &Path) -> Vec<Text> {
     let mut texts = Vec::new();
     let mut folders = vec![root.to_path_buf()];
@@ -319,7 +320,8 @@ pub(crate) fn texts(root: &Path) -> Vec<Text> {
                 }
             } else if path.ends_with(".git") {
                 // In a linked worktree, `.git` is a file that contains a path of this machine.
-            } else if let Ok(text) = std::fs::read_to_string(&path) {
+            } else {
+                let text = std::fs::read_to_string(&path).unwrap_or_default();
                 texts.push(Text { path: relative(root, &path), text });
             }
         }

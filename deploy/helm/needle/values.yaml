@@ -84,7 +84,7 @@ cluster:
     replicas: 2
     # Overrides image.tag, to upgrade one role at a time.
     imageTag: ""
-    # Pods with a lower number keep their version during an upgrade (docs/rollouts.md).
+    # Pods with a lower number keep their version during an upgrade (docs/upgrading.md).
     partition: 0
     # How many pods a drain of nodes may evict at a time.
     maxUnavailable: 1

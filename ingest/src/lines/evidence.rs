@@ -107,9 +107,12 @@ impl Grounds {
     ) -> bool {
         let envelope = slot.filter(|_| self.time == Evidence::Envelope);
         let is_near = envelope.is_some_and(|envelope| agrees(envelope, time));
-        let is_confirmed = is_near
-            || self.does_envelope_yield && envelope.is_some() && evidence >= Evidence::Form
+        let is_same_moment = is_near
             || self.is_time_partial && envelope.is_some_and(|it| agrees_but_for_zone(it, time));
+        // An envelope whose own zone is assumed cannot correct the zone of such a line.
+        self.does_envelope_yield &= !(is_same_moment && self.is_zone_assumed);
+        let is_confirmed = is_same_moment
+            || self.does_envelope_yield && envelope.is_some() && evidence >= Evidence::Form;
         let is_taken =
             self.time.offer(slot, time, if is_confirmed { Evidence::Stated } else { evidence });
         // A time that the envelope has confirmed rests on the zone of the envelope.

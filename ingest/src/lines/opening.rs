@@ -67,9 +67,18 @@ pub(super) fn open<'t>(
         let Some(next) = envelope::open_if(&line[all.inner..], times, is_accepted) else {
             break;
         };
+        // A priority shows a message of the protocol. Daemons leave it out of their files.
+        let is_syslog_message = next.name.starts_with("syslog")
+            && line[all.inner..].starts_with('<')
+            && entry.stamp().is_none();
         all = all.and(&next);
         let is_runtime = next.name == CRI;
         offer(next, entry, times);
+        if is_syslog_message {
+            let is_zone_assumed = entry.grounds.is_zone_assumed;
+            entry.grounds.yield_to_line(false);
+            entry.grounds.is_zone_assumed = is_zone_assumed;
+        }
         if is_runtime {
             break;
         }

@@ -138,6 +138,32 @@ fn a_local_time_of_syslog_gets_the_zone_of_its_arrival() {
 }
 
 #[test]
+fn a_syslog_message_is_the_same_on_its_port_and_as_a_line() {
+    let headers =
+        ["<14>1 2026-12-18T23:59:58Z web1 shop - - -", "<12>Dec 18 23:59:58 web1 shop[7]:"];
+    for (line, time) in [
+        ("ERROR gone", "2026-12-18T23:59:58Z"),
+        ("2026-12-01T10:00:00Z ERROR gone", "2026-12-01T10:00:00Z"),
+        (r#"{"time":"2026-12-01T10:00:00Z","msg":"gone"}"#, "2026-12-01T10:00:00Z"),
+        ("2026-12-18T23:59:58.25Z INFO up", "2026-12-18T23:59:58.25Z"),
+        ("2026-12-18 23:59:58.25 INFO up", "2026-12-18T23:59:58.25Z"),
+        ("2019-05-06 08:00:00 was the last backup", "2026-12-18T23:59:58Z"),
+    ] {
+        for message in headers.map(|header| format!("{header} {line}")) {
+            let on_port = of_messages("syslog", &[message.as_bytes()]);
+            let as_line = decoded((BodyFormat::TextLogs, message.clone().into()));
+            let [on_port, as_line] = [on_port, as_line].map(|(mut logs, _)| {
+                let log = logs.remove(0);
+                (log.common.time, log.common.service, log.severity, log.body)
+            });
+            assert_eq!(on_port, as_line, "{message}");
+            let time: jiff::Timestamp = time.parse().unwrap();
+            assert_eq!(on_port.0, UnixNanos(time.as_nanosecond() as u64), "{message}");
+        }
+    }
+}
+
+#[test]
 fn a_program_may_follow_the_priority_at_once() {
     let sent: [&[u8]; 4] = [b"<14>shop: a", b"<14>Cart[7]: b", b"<14>Paid: c", b"<14>http://d"];
     let (logs, _) = of_messages("syslog", &sent);

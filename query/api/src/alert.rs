@@ -60,7 +60,7 @@ pub struct Alert {
     /// An id that opens the journey of an example.
     #[schema(required)]
     pub journey: Option<String>,
-    /// Where the trouble began, if the server has found that.
+    /// The root cause, if the server has found one.
     #[schema(required)]
     pub cause: Option<AlertCause>,
     /// The page of the UI that shows it, relative to this server.
@@ -85,13 +85,13 @@ pub enum AlertState {
 /// The cause of an alert.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AlertCause {
-    /// The service in which the trouble began.
+    /// The service that is the root cause.
     pub service: String,
     /// `slow`, `network`, `errors` or `changed`.
     pub kind: String,
     /// What has happened, to whom, and with which fields.
     pub summary: String,
-    /// The time of the first hurt request.
+    /// The time of the first affected request.
     #[serde(with = "time")]
     #[schema(value_type = Rfc3339Time)]
     pub began: UnixNanos,

@@ -82,7 +82,7 @@ pub struct Cause {
     pub alternative: Option<Alternative>,
     /// What has happened.
     pub summary: String,
-    /// The time of the first hurt request, which may be before the time range.
+    /// The time of the first affected request, which may be before the time range.
     #[serde(with = "time")]
     #[schema(value_type = Rfc3339Time)]
     pub began: UnixNanos,
@@ -98,7 +98,7 @@ pub struct Cause {
     #[serde(with = "time")]
     #[schema(value_type = Rfc3339Time)]
     pub baseline_end: UnixNanos,
-    /// The hurt requests of the time range, without those that usually have the symptom. A
+    /// The affected requests of the time range, without those that usually have the symptom. A
     /// silence has none.
     pub requests: u64,
     /// Those of them that have failed.
@@ -109,11 +109,11 @@ pub struct Cause {
     pub is_estimate: bool,
     /// False if it rests on logs without ids. Each then counts as a request.
     pub has_ids: bool,
-    /// The hurt requests in equal parts of the time range.
+    /// The affected requests in equal parts of the time range.
     pub trend: Vec<u64>,
-    /// The services that suffer from it, the most hurt first.
+    /// The services that it affects, the most affected first.
     pub affected: Vec<AffectedService>,
-    /// The values that set the hurt requests apart, the clearest first.
+    /// The values that set the affected requests apart, the clearest first.
     pub fields: Vec<CauseField>,
     /// The query of the strongest evidence. For a silence, it finds the records of the service.
     pub query: String,
@@ -213,18 +213,18 @@ pub enum CauseKind {
 pub struct AffectedService {
     /// `service.name`.
     pub service: String,
-    /// Its hurt requests. A silence has none.
+    /// Its affected requests. A silence has none.
     pub requests: u64,
 }
 
-/// A value that hurt requests have more often than others.
+/// A value that affected requests have more often than others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CauseField {
     /// The name of the field in a query.
     pub field: String,
     /// The value as text.
     pub value: String,
-    /// Its share of the hurt requests that have the field, from 0 to 1.
+    /// Its share of the affected requests that have the field, from 0 to 1.
     pub share: f64,
     /// Its share of the others.
     pub usual_share: f64,
@@ -237,7 +237,7 @@ pub struct CauseComparison {
     pub query: String,
     /// The conditions for both sets.
     pub of: String,
-    /// The condition for the hurt ones.
+    /// The condition for the affected ones.
     pub pick: String,
 }
 

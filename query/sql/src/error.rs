@@ -130,10 +130,12 @@ fn with_hint(message: String) -> String {
     message
 }
 
-/// Removes the backtrace and line breaks.
+/// Removes the backtrace, line breaks, and the claim that a wrong argument is a bug.
 fn sentence(message: &str) -> String {
     let first = message.split("\n\nbacktrace").next().unwrap_or(message);
-    first.split_whitespace().collect::<Vec<_>>().join(" ")
+    // `type_coercion/functions.rs` of datafusion-expr calls that user's error internal.
+    let advice = first.find("No function matches").filter(|_| first.contains("Internal error"));
+    first[advice.unwrap_or(0)..].split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn syntax(error: &ParserError, text: &str) -> SqlError {

@@ -1,4 +1,4 @@
-//! Runs SQL statements on the tables `logs` and `spans`. `docs/query-language.md` is the reference.
+//! Runs SQL statements on the tables `logs` and `spans`. `docs/sql.md` is the reference.
 
 use std::collections::BTreeSet;
 

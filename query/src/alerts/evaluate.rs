@@ -11,23 +11,28 @@ use super::findings::{Collector, Evaluation, known_alerts};
 use super::labels::KnownAlerts;
 use super::queries::{causes, table};
 use super::rule::Rule;
+use super::shared_causes::SharedCauses;
 use crate::blocking;
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
 
 impl QueryEngine {
     /// Evaluates a rule that has these alerts. The query and the search for evidence each get up to
-    /// `timeout`.
+    /// `timeout`. `permit` is dropped before the wait for a cause, so that other rules run
+    /// meanwhile.
     pub async fn evaluate_rule(
         &self,
         rule: &Arc<Rule>,
         alerts: &[Alert],
         time: UnixNanos,
         timeout: Duration,
+        shared_causes: &SharedCauses,
+        permit: impl Send,
     ) -> Evaluation {
         match find(self, rule, known_alerts(alerts), time, timeout).await {
             Ok(mut evaluation) => {
-                evidence::add(self, rule, alerts, &mut evaluation, timeout).await;
+                evidence::add(self, rule, alerts, &mut evaluation, timeout, shared_causes, permit)
+                    .await;
                 evaluation
             }
             Err(error) => Evaluation::failed(rule, time, &error.to_string()),

@@ -1,6 +1,7 @@
 //! Adds sample lines and the cause to findings. An alert is sent without them if they fail.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use needle_storage::model::{CanonicalId, Record, Severity, UnixNanos};
@@ -8,8 +9,9 @@ use needle_storage::predicate::{Field, Predicate};
 
 use super::alert::{Alert, AlertCause, AlertEvidence, AlertPage};
 use super::findings::{Evaluation, Finding, range_of};
-use super::queries::{causes, within};
+use super::queries::within;
 use super::rule::Rule;
+use super::shared_causes::SharedCauses;
 use crate::analysis::Diagnosis;
 use crate::engine::QueryEngine;
 use crate::language::Query;
@@ -40,6 +42,8 @@ pub(super) async fn add(
     alerts: &[Alert],
     evaluation: &mut Evaluation,
     timeout: Duration,
+    shared_causes: &SharedCauses,
+    permit: impl Send,
 ) {
     let (time, deadline) = (evaluation.time, Instant::now() + timeout.min(WAIT_MAX));
     let left = || deadline.saturating_duration_since(Instant::now());
@@ -57,12 +61,11 @@ pub(super) async fn add(
         let candidates = candidates(engine, rule, finding, time, left()).await;
         found.push((finding, candidates));
     }
-    let mut diagnosis = Diagnosis::default();
+    drop(permit);
+    let mut diagnosis = Arc::default();
     if !found.is_empty() && !rule.text.why {
-        // The rule's query selects the victims, and would hide the healthy requests.
         let range = range_of(rule, time, CAUSE_RANGE_MIN_NS);
-        let answer = causes(engine, rule, Query::default(), range, left()).await;
-        diagnosis = answer.unwrap_or_default();
+        diagnosis = shared_causes.find(engine, rule, range, left()).await.unwrap_or_default();
     }
     for (finding, candidates) in found {
         let cause = finding

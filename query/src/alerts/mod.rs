@@ -26,6 +26,7 @@ mod preview;
 mod queries;
 mod quotes;
 mod rule;
+mod shared_causes;
 mod state;
 mod store;
 #[cfg(test)]
@@ -36,5 +37,6 @@ pub use findings::Evaluation;
 pub use preview::{Preview, PreviewRequest};
 pub(crate) use quotes::whole_quotes;
 pub use rule::{Labels, Rule, RuleId, RuleSource, RuleText};
+pub use shared_causes::SharedCauses;
 pub use state::RuleState;
 pub use store::{AlertStore, AlertStoreError, ListedRule, RuleAccess, RuleList, StoredRules};

@@ -51,8 +51,9 @@ fn step(
     time: UnixNanos,
 ) -> Vec<String> {
     let engine = store.engine();
-    let evaluation =
-        store.runtime.block_on(engine.evaluate_rule(rule, &state.alerts, time, TIMEOUT));
+    let shared = SharedCauses::default();
+    let evaluation = engine.evaluate_rule(rule, &state.alerts, time, TIMEOUT, &shared, ());
+    let evaluation = store.runtime.block_on(evaluation);
     state.advance(rule, evaluation, &hook());
     state.alerts.iter().filter(|it| it.is_firing()).map(|it| it.summary.clone()).collect()
 }
@@ -196,6 +197,51 @@ fn a_cause_is_one_alert_and_comes_with_the_alerts_of_its_victims() {
     assert_eq!(causes(rule("", "why = true")), ["bank<bank"]);
     let by_threshold = rule("has:error | count() by service | where count>9", "");
     assert_eq!(causes(by_threshold), ["bank<bank", "pay<bank", "web<bank"]);
+}
+
+#[test]
+fn rules_share_a_search_for_causes_only_if_they_see_the_same_records() {
+    let fail = |it: &mut Fate| it.of("bank").status = Some(502).filter(|_| it.minute > 110.0);
+    let records = shop::records(1, &|_| 5.0, &fail);
+    let store = TestStore::of_records(&records);
+    let engine = store.engine();
+    let shared = SharedCauses::default();
+    let rule = rule(ERRORS, "");
+    let find = |engine, end| shared.find(engine, &rule, at_minute(110.0)..at_minute(end), TIMEOUT);
+    let both = futures::future::join(find(&engine, 115.0), find(&engine, 115.0));
+    let (first, second) = store.runtime.block_on(both);
+    let first = first.unwrap();
+    assert_eq!(first.answer.causes[0].service, "bank");
+    assert!(Arc::ptr_eq(&first, &second.unwrap()));
+
+    let is_shared =
+        |engine, end| Arc::ptr_eq(&first, &store.runtime.block_on(find(engine, end)).unwrap());
+    let of_role = engine.with_filter(crate::Query::parse_reader_filter("service:web").ok());
+    assert!(!is_shared(&of_role, 115.0));
+    assert!(!is_shared(&engine, 115.5));
+    assert!(is_shared(&engine, 115.0));
+    let deletion = crate::DeleteRequest::Id(records[0].common().trace_id.unwrap().to_string());
+    store.runtime.block_on(engine.delete(&Tenant::default(), deletion)).unwrap();
+    assert!(!is_shared(&engine, 115.0));
+}
+
+#[test]
+fn a_rule_that_waits_for_its_cause_lets_other_rules_run() {
+    let store = TestStore::of(&[error(1, "till"), error(2, "till")]);
+    let engine = store.engine();
+    let shared = SharedCauses::default();
+    let rule = rule(ERRORS, "");
+    let permits = tokio::sync::Semaphore::new(1);
+    let searches = shared.searches_of(&engine, &rule);
+    let other_search = searches.try_lock().unwrap();
+    let evaluation =
+        engine.evaluate_rule(&rule, &[], at(60), TIMEOUT, &shared, permits.try_acquire());
+    let other_rule = async {
+        let _permit = permits.acquire().await;
+        drop(other_search);
+    };
+    store.runtime.block_on(futures::future::join(evaluation, other_rule));
+    assert_eq!(searches.try_lock().unwrap().len(), 1, "its search has run after the other one");
 }
 
 #[test]

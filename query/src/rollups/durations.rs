@@ -113,7 +113,7 @@ pub(crate) struct Percentiles {
     pub(crate) p95_ns: Option<i64>,
     /// The 99th percentile.
     pub(crate) p99_ns: Option<i64>,
-    /// Whether they are exact. With very many durations, the error is up to half a percent.
+    /// Whether they are exact. With very many durations, the error is up to 0.4 %.
     pub(crate) exact: bool,
 }
 

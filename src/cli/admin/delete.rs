@@ -29,7 +29,7 @@ An id deletes the log records and spans that have it themselves, as trace, reque
 format. A 64-bit id also matches the traces that end in it. Other records of the same journey stay.
 
 A condition deletes what `needle grep` finds with it, at any time unless you give a range. A word is
-searched in messages; `*:word` searches all values.
+searched in messages and log lines; `*:word` searches all values.
 
 Deleted records are hidden from all queries at once and cannot be restored. `needle flush --merge`
 returns when their bytes have left the files.

@@ -199,11 +199,9 @@ fn offset(text: &str) -> Option<Offset> {
         _ => return None,
     };
     let (hours, minutes) = text[1..].split_once(':').unwrap_or((&text[1..], "0"));
-    Offset::from_seconds(
-        sign * (hours.parse::<i32>().ok()?.checked_mul(3600)?
-            + minutes.parse::<i32>().ok()?.checked_mul(60)?),
-    )
-    .ok()
+    let hours = i32::from(hours.parse::<i16>().ok()?);
+    let minutes = i32::from(minutes.parse::<i16>().ok()?);
+    Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()
 }
 
 #[cfg(test)]
@@ -286,6 +284,11 @@ mod tests {
         for text in ["", "7", "-7d", "2 months", "week"] {
             assert!(parse_duration(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn an_offset_whose_seconds_overflow_is_unknown() {
+        assert!(parse_zone("+596523:35791394").is_err());
     }
 
     #[test]

@@ -10,6 +10,8 @@ use crate::terminal::{self, Color, TextStyler, width, wrapped};
 const PAGES: &[(&str, &str)] = &[
     ("query", include_str!("../../../docs/query-language.md")),
     ("steps", include_str!("../../../docs/steps.md")),
+    // `needle sql --help` has the flags of the command with this name.
+    ("sql", include_str!("../../../docs/sql.md")),
     ("recipes", include_str!("../../../docs/recipes.md")),
 ];
 
@@ -74,7 +76,7 @@ fn indented(text: &str, first: usize, others: usize, columns: usize) -> Vec<Stri
     lines.iter().enumerate().map(|(index, line)| indentation(index) + line).collect()
 }
 
-/// Lines of code. An explanation follows its example after three blanks or more. It stands in a
+/// Lines of code. An explanation follows its example after three spaces or more. It stands in a
 /// second column, and below the example if that is too wide.
 fn examples(code: &[&str], columns: usize) -> Vec<String> {
     const INDENTATION: usize = 2;

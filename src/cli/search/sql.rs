@@ -21,7 +21,7 @@ use crate::exit::ExitStatus;
   needle sql - < report.sql
 
 Attributes have their keys as names: attributes['http.route'], resource['host.name'], or
-\"http.route\" for either.
+\"http.route\" for either. `needle help sql` describes the tables and functions.
 
 Exit codes: 0 rows, 1 no row, 2 error or a partial answer without --allow-partial,
 3 timed out.")]

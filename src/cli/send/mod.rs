@@ -8,6 +8,7 @@ mod bodies;
 mod delivery;
 mod detect;
 mod follow;
+pub(super) mod fuzzing;
 mod input;
 mod lines;
 mod order;
@@ -46,17 +47,21 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// Import JSON lines, plain text lines, OTLP files, or traces of Zipkin and Jaeger
 #[derive(Debug, Args)]
-#[command(
-    after_long_help = "Log lines are read line by line: JSON, key=value pairs, columns under a \
-        header, and text with its time, level and service; also
-behind what Docker, Kubernetes, syslog and the like put before them. OTLP requests are read as JSON or protobuf, also as the
-Collector's file exporter writes them. Files compressed with gzip or zstd are read as they are. --dry-run shows what is understood.
+#[command(after_long_help = "\
+Reads log lines as JSON, key=value pairs, columns under a header, or text with a time, a level and
+a service. A line may have a prefix from Docker, Kubernetes or syslog. The lines of a stack trace
+belong to the record before them.
 
-Lines of a stack trace belong to the record before them.
-The service of records that name none is --service; else, for the log of a Kubernetes pod, its workload; else, for a folder, the name of the
-folder that the file lies in (folders named logs or like a date are passed over); else the file's name up to its first dot.
+Reads OTLP as JSON or protobuf, also from the file exporter of the Collector. Files may be
+compressed with gzip or zstd. --dry-run shows the detected format.
 
-The same file sent again within the server's window of exactly-once (15 minutes) is not stored twice.
+A record without a service gets the first of these:
+  - the value of --service
+  - the workload, for the log of a Kubernetes pod
+  - the name of the file's folder, if you send a folder (`logs` and dates are skipped)
+  - the name of the file, up to its first dot
+
+A file that is sent again within the server's deduplication window (15 minutes) is stored once.
 
 Examples:
   needle send app.log
@@ -64,12 +69,11 @@ Examples:
   kubectl logs deploy/payments | needle send --service payments
   needle send --follow /var/log/nova
 
-Exit codes: 0 all accepted, 2 something was rejected or could not be sent, 3 timed out."
-)]
+Exit codes: 0 all accepted, 2 something was rejected or could not be sent, 3 timed out.")]
 pub(crate) struct SendCommand {
     /// Files and folders; `-`, or nothing, is stdin.
     files: Vec<PathBuf>,
-    /// What the files hold.
+    /// Format of the files.
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     format: Format,
     /// The character set of the text, such as gbk, shift_jis or windows-1251 [default: detected].
@@ -78,8 +82,7 @@ pub(crate) struct SendCommand {
     /// The service of records that name none.
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
-    /// The zone of times that carry none, in JSON lines and plain text; nothing is UTC: local,
-    /// Europe/Berlin, +01:00.
+    /// Time zone of log lines that name none: local, Europe/Berlin, +01:00 [default: UTC].
     #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
     timezone: Option<String>,
     /// Show what the files hold and how it would be stored; send nothing

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use needle_query::{AlertStore, QueryEngine, Rule, RuleId, RuleState, blocking};
+use needle_query::{AlertStore, QueryEngine, Rule, RuleId, RuleState, SharedCauses, blocking};
 use needle_storage::Store;
 use prometheus_client::registry::Registry;
 use tokio::sync::{Semaphore, watch};
@@ -68,6 +68,7 @@ impl AlertJob {
             external_url: external_url.to_owned(),
             timeout: Duration::from_millis(settings.alerts.timeout_ms),
             evaluations: Semaphore::new(settings.alerts.concurrent_rules_max),
+            causes: SharedCauses::default(),
             saves: Semaphore::new(SAVES_MAX),
             lease_end: watch::Sender::new(None),
             shutdown: CancellationToken::new(),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use needle_query::model::UnixNanos;
 use needle_query::{
-    Alert, AlertStore, Evaluation, Labels, QueryEngine, Rule, RuleSource, RuleState,
+    Alert, AlertStore, Evaluation, Labels, QueryEngine, Rule, RuleSource, RuleState, SharedCauses,
 };
 use needle_web::Role;
 use parking_lot::Mutex;
@@ -41,6 +41,7 @@ pub(super) struct Shared {
     pub(super) external_url: String,
     pub(super) timeout: Duration,
     pub(super) evaluations: Semaphore,
+    pub(super) causes: SharedCauses,
     pub(super) saves: Semaphore,
     /// The time after which another node may have the lease, unless this one checks it again.
     pub(super) lease_end: watch::Sender<Option<Instant>>,
@@ -127,12 +128,12 @@ impl RuleTask {
             let alerts = self.state.borrow().alerts.clone();
             let Shared { engine, metrics, receiver_names, .. } = &*self.shared;
             let epoch = engine.deletion_epoch();
-            let mut evaluation = self.evaluate(rule, &alerts, time).await;
+            let mut evaluation = self.evaluate(rule, &alerts, time, turn).await;
             if engine.deletion_epoch() != epoch {
                 // It may quote records that are deleted now.
-                evaluation = self.evaluate(rule, &alerts, time).await;
+                let turn = self.shared.evaluations.acquire().await;
+                evaluation = self.evaluate(rule, &alerts, time, turn).await;
             }
-            drop(turn);
             metrics.count_evaluation(!evaluation.has_failed());
             let retry = evaluation.has_failed().then_some(UnixNanos(UnixNanos::now().0 + RETRY_NS));
             due = retry.into_iter().fold(rule.next_after(time), UnixNanos::min);
@@ -156,17 +157,26 @@ impl RuleTask {
     }
 
     /// Evaluates a rule on the records of its role.
-    async fn evaluate(&self, rule: &Arc<Rule>, alerts: &[Alert], time: UnixNanos) -> Evaluation {
-        let Shared { engine, roles, timeout, .. } = &*self.shared;
+    async fn evaluate(
+        &self,
+        rule: &Arc<Rule>,
+        alerts: &[Alert],
+        time: UnixNanos,
+        turn: impl Send,
+    ) -> Evaluation {
+        let Shared { engine, roles, timeout, causes, .. } = &*self.shared;
         let Some(name) = &rule.text.role else {
-            return engine.evaluate_rule(rule, alerts, time, *timeout).await;
+            return engine.evaluate_rule(rule, alerts, time, *timeout, causes, turn).await;
         };
         let Some(role) = roles.iter().find(|it| it.name == *name && it.tenant == rule.id.tenant)
         else {
             let problem = format!("the settings have no role {name:?} that reads in this tenant");
             return Evaluation::failed(rule, time, &problem);
         };
-        engine.with_filter(role.filter.clone()).evaluate_rule(rule, alerts, time, *timeout).await
+        engine
+            .with_filter(role.filter.clone())
+            .evaluate_rule(rule, alerts, time, *timeout, causes, turn)
+            .await
     }
 
     async fn end_alerts(&self) {

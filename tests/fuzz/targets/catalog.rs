@@ -1,4 +1,5 @@
-//! Reads a row of the catalog with values of any type in any column.
+//! Reads a row of the catalog with values of any type in any column. The rest of the input is a
+//! list of flush ids, or the name of an object.
 
 use needle_storage::fuzzing::{self, CATALOG_COLUMNS, CatalogValue};
 
@@ -61,6 +62,9 @@ fn catalog(input: &[u8]) {
     let row: [CatalogValue; CATALOG_COLUMNS] = std::array::from_fn(|_| value(&mut rest));
     let flush_ids = fuzzing::catalog_row(&row);
     let text = String::from_utf8_lossy(rest);
+    if let Some(name) = fuzzing::object_name(&text) {
+        same(&fuzzing::object_name(&name), &Some(name), "a name that was parsed again");
+    }
     for flush_ids in [flush_ids, fuzzing::flush_ids(&text)].into_iter().flatten() {
         same(
             &fuzzing::flush_ids(&flush_ids),
@@ -87,5 +91,11 @@ fn seeds() -> Vec<Vec<u8>> {
         .iter()
         .for_each(|value| number(&mut row, *value));
     text(&mut row, "1-8,10");
-    vec![row.clone(), [row.as_slice(), b"1-3,5,9-12"].concat()]
+    let texts = [
+        "",
+        "1-3,5,9-12",
+        "0000000000000001-000000000000001f-m320-2-c",
+        "_needle/log/0000000001/0000000002",
+    ];
+    texts.map(|text| [row.as_slice(), text.as_bytes()].concat()).into()
 }

@@ -8,6 +8,7 @@ use needle_storage::{BodyFormat, RawRequest};
 
 use super::{ARRIVAL, DECODER_BYTES, decode, decode_request, same};
 use crate::Target;
+use crate::examples::column_lines;
 use crate::files::{log_samples, workload};
 use crate::workload::Signal;
 
@@ -179,6 +180,16 @@ fn text_seeds() -> Vec<Vec<u8>> {
          01/Jun/2026:12:00:00 +0200 \"GET / HTTP/1.1\" 200\n",
         "E0601 12:00:00.123456 1 main.go:7] \
          traceparent=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01\r\n",
+        "okt. 15, 2025 6:04:02 a\n10月15日 18:04:02 b\n20260601 12:00:00 c\n20260601T120000Z d\n",
+        "\x1b]0;title\x07\x1b[31mERROR\x1b[0m refused\n",
+        "__CURSOR=s=1\n__REALTIME_TIMESTAMP=1780315200000000\nMESSAGE\n\x01\0\0\0\0\0\0\0a\n\n",
+        "uber-trace-id=4bf92f3577b34da6:a1:0:1 msg=a\n\
+         x-cloud-trace-context=0af7651916cd43dd8448eb211c80319c/7;o=1 msg=b\n",
+        "<14>paid\n<3>2026-06-01 12:00:00 refused\n",
+        "15-Mär-2026 18:04:02 INFO a\nmer. 15 oct. 2025 18:04:02 WARN b\n",
+        "15.10.2025 klo 18.04.02 a\n2025年10月15日 下午6:04:02 b\n",
+        "2026-10-25 02:59:00 a\n2026-10-25 02:01:00 b\n2026-10-25 10:00:00 EST [91] LOG: c\n",
     ];
-    ours.map(|line| [&[2], line.as_bytes()].concat()).into_iter().chain(log_samples()).collect()
+    let lines = ours.into_iter().chain(column_lines());
+    lines.map(|line| [&[2], line.as_bytes()].concat()).chain(log_samples()).collect()
 }

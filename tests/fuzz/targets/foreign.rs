@@ -5,6 +5,7 @@ use needle_query::{KnownKeys, LogQl, Query, QueryError, SampleTimes, SpanAttribu
 
 use super::query::placed;
 use crate::Target;
+use crate::examples::grafana_questions;
 
 const TIMES: SampleTimes =
     SampleTimes { first_ns: 60_000_000_000, step_ns: 15_000_000_000, count: 9 };
@@ -21,11 +22,13 @@ pub(super) const LOGQL: Target = Target {
             r#"{a="b"} | a="1" or (b>=2kb, c!~"d") |> "got <_>" | json a_b="[\"a\"].b[0]""#,
             r#"approx_topk(2, rate({a="b"} | label_format c=`{{div .n 100}}{{substr 0 1 .s}}` [1m]))"#,
             r#"{a="b"} | line_format `{{subf (duration .d) 0.5 | default 1 | printf "%.2f"}}`"#,
+            r#"stdvar_over_time({a="b"} | label_format c=`{{alignLeft 5 .d}}` | unwrap c [1m])"#,
             r#"topk(3, avg_over_time({a="b"} | pattern `<_> <u>` | unwrap duration(u) [5m] offset 1h) by (u))"#,
             r#"100 * sum(rate({a="b"}[1m])) / on() sum(bytes_rate({a="c"}[1m])) > bool 2 or vector(0)"#,
             r#"label_replace(absent_over_time({a="b"} | regexp `(?P<n>\d+)` [1m]), "c", "$1", "a", "(.*)")"#,
         ];
-        seeds.map(Vec::from).into()
+        let tested = grafana_questions(&["lines", "entries", "samples", "instant"]);
+        seeds.into_iter().chain(tested).map(Vec::from).collect()
     },
     words: &[
         "{",
@@ -91,7 +94,8 @@ pub(super) const TRACEQL: Target = Target {
             r#"({rootName="a"} &>> {!.b}) || ({span."a b" + 1 > -.c}) | histogram_over_time(duration)"#,
             r#"{event.a!="b"} && {trace:id="1f"} | avg(duration) > 1s | compare({status=ok}, 3, 1, 2)"#,
         ];
-        seeds.map(Vec::from).into()
+        let tested = grafana_questions(&["spans", "series", "sets", "exemplars"]);
+        seeds.into_iter().chain(tested).map(Vec::from).collect()
     },
     words: &[
         "{",
@@ -145,6 +149,9 @@ fn logql(input: &[u8]) {
 
 fn traceql(input: &[u8]) {
     let (text, keys) = (String::from_utf8_lossy(input), KnownKeys::default());
+    if let Err(error) = TraceQl::parse_unfinished(&text) {
+        assert!(TraceQl::parse(&text).is_err(), "a valid query is invalid while typed: {error}");
+    }
     let translated = TraceQl::parse(&text).and_then(|query| match query.is_metrics() {
         true => query.samples(&keys, TIMES, Some(&SpanAttribute::named("span.k"))),
         false => query.spans(&keys, &[]),

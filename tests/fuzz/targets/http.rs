@@ -1,28 +1,13 @@
 //! Sends bytes to the servers over connections in memory. Every connection must end, and no
 //! response may be the one for a panic.
 
-use std::io;
-use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
-use axum::{Extension, Router};
-use bytes::Bytes;
 use memchr::memmem;
 use needle::fuzzing::serve;
-use needle_ingest::{Ingest, IngestSettings, decoder};
-use needle_query::QueryEngine;
-use needle_storage::model::{Tenant, UnixNanos};
-use needle_storage::{
-    BodyFormat, Disk, DiskFile, Entry, LocalDisk, RawRequest, Store, StoreSettings, SystemClock,
-    WriteRequest,
-};
-use needle_web::{Web, WebSettings};
-use prometheus_client::registry::Registry;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::decode;
+use super::servers::SERVERS;
 use crate::Target;
 use crate::files::workload;
 use crate::workload::Signal;
@@ -89,78 +74,6 @@ pub(super) const END: Duration = Duration::from_secs(20);
 const PATIENCE: Duration = Duration::from_millis(300);
 /// Longer responses are not read completely.
 pub(super) const ANSWER_BYTES_MAX: usize = 256 << 10;
-
-struct Servers {
-    runtime: tokio::runtime::Runtime,
-    grpc: Router,
-    http: Router,
-    web: Router,
-    _folder: tempfile::TempDir,
-}
-
-static SERVERS: LazyLock<Mutex<Servers>> = LazyLock::new(|| Mutex::new(Servers::new()));
-
-impl Servers {
-    fn new() -> Servers {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let settings = StoreSettings {
-            data: folder.path().to_owned(),
-            flush_interval_ms: 86_400_000,
-            wal_segment_bytes: 64 << 10,
-            ..StoreSettings::default()
-        };
-        let disk = Arc::new(FullDisk::default());
-        let mut registry = Registry::default();
-        let decode = decoder(&IngestSettings::default());
-        let store = Store::open_with(
-            &settings,
-            decode,
-            disk.clone(),
-            Arc::new(SystemClock::default()),
-            None,
-            &mut registry,
-        )
-        .unwrap();
-        runtime.block_on(fill(&store));
-        disk.full.store(true, Ordering::Relaxed);
-        let ingest = Ingest::new(store.clone(), IngestSettings::default(), &mut registry);
-        let engine = QueryEngine::new(store, &mut registry);
-        let of_a_tenant = |routes: Router| routes.layer(Extension(Tenant::default()));
-        let web = {
-            let _entered = runtime.enter();
-            // A tail does not end by itself. Its client disconnects, and the server detects this
-            // with the next heartbeat.
-            let settings = WebSettings { tail_heartbeat_ms: 5, ..WebSettings::default() };
-            Web::new(engine, settings, Arc::new(registry), of_a_tenant(ingest.routes()))
-        };
-        let web = web.router(|_, routes| of_a_tenant(routes));
-        let (grpc, http) = (of_a_tenant(ingest.grpc_routes()), of_a_tenant(ingest.http_routes()));
-        Servers { runtime, grpc, http, web, _folder: folder }
-    }
-}
-
-async fn fill(store: &Store) {
-    for (format, signal) in [
-        (BodyFormat::OtlpLogsProtobuf, Signal::Logs),
-        (BodyFormat::OtlpTracesProtobuf, Signal::Spans),
-    ] {
-        for body in workload(signal).into_iter().take(3) {
-            let decoded = decode(format, &body).unwrap();
-            let request = RawRequest {
-                tenant: Tenant::default(),
-                format,
-                arrival: UnixNanos(1),
-                service: None,
-                timezone: None,
-                options: Vec::new(),
-                body: Bytes::from(body),
-            };
-            store.append(WriteRequest { request, decoded, idempotency_key: None }).await.unwrap();
-        }
-    }
-    store.flush().await.unwrap();
-}
 
 fn http(input: &[u8]) {
     let Some((first, request)) = input.split_first() else { return };
@@ -280,56 +193,4 @@ fn seeds() -> Vec<Vec<u8>> {
             .to_vec(),
     );
     seeds
-}
-
-/// A disk that can be set to full. Then requests are decoded and rejected, regardless of their
-/// number.
-#[derive(Debug, Default)]
-struct FullDisk {
-    full: AtomicBool,
-}
-
-impl FullDisk {
-    fn room(&self) -> io::Result<()> {
-        if self.full.load(Ordering::Relaxed) {
-            Err(io::ErrorKind::StorageFull.into())
-        } else {
-            Ok(())
-        }
-    }
-}
-
-impl Disk for FullDisk {
-    fn create_folder(&self, path: &Path) -> io::Result<()> {
-        LocalDisk.create_folder(path)
-    }
-
-    fn list(&self, folder: &Path) -> io::Result<Vec<Entry>> {
-        LocalDisk.list(folder)
-    }
-
-    fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        self.room()?;
-        LocalDisk.create(path)
-    }
-
-    fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        LocalDisk.open(path)
-    }
-
-    fn open_read(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        LocalDisk.open_read(path)
-    }
-
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        LocalDisk.rename(from, to)
-    }
-
-    fn remove(&self, path: &Path) -> io::Result<()> {
-        LocalDisk.remove(path)
-    }
-
-    fn sync_folder(&self, folder: &Path) -> io::Result<()> {
-        LocalDisk.sync_folder(folder)
-    }
 }

@@ -24,7 +24,8 @@ fn id_index(input: &[u8]) {
     };
     let keys = BTreeSet::from([0, 1 << 40, u64::MAX, u64::from(crc32fast::hash(&bytes)) << 32]);
     let missed = fuzzing::id_index_run(&bytes, &BTreeSet::from([0, 1, 2, u64::MAX]), &keys);
-    assert!(
-        missed.is_ok_and(|missed| missed <= keys.len()) || bytes.is_empty() || !keys.is_empty()
-    );
+    match missed {
+        Ok(missed) => assert!(missed <= keys.len(), "it misses {missed} of {keys:?}"),
+        Err(reason) => assert!(!reason.is_empty()),
+    }
 }

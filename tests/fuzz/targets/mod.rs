@@ -1,6 +1,10 @@
 //! Lists the targets.
 
+mod addresses;
+mod api;
+mod arguments;
 mod catalog;
+mod configured;
 mod decoded;
 mod foreign;
 mod framing;
@@ -10,10 +14,12 @@ mod log;
 mod otlp;
 mod protocols;
 mod query;
+mod record_text;
+mod send;
+mod servers;
 mod shard;
 mod terminal;
 
-use bytes::Bytes;
 use needle_ingest::{IngestSettings, decoder};
 use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
@@ -21,7 +27,7 @@ use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use crate::Target;
 
 /// All targets.
-pub const TARGETS: [Target; 28] = [
+pub const TARGETS: [Target; 44] = [
     otlp::LOGS,
     otlp::TRACES,
     otlp::LOGS_JSON,
@@ -29,6 +35,10 @@ pub const TARGETS: [Target; 28] = [
     decoded::JSON_LOGS,
     decoded::TEXT_LOGS,
     decoded::FLUSHED,
+    configured::LINE_FORMATS,
+    configured::REDACTION,
+    record_text::MESSAGES,
+    record_text::FUNCTIONS,
     protocols::SYSLOG,
     protocols::FORWARD,
     protocols::JOURNALD,
@@ -41,15 +51,27 @@ pub const TARGETS: [Target; 28] = [
     protocols::JAEGER,
     protocols::KAFKA,
     query::QUERY,
+    query::EDITOR,
     foreign::LOGQL,
     foreign::TRACEQL,
     log::LOG,
+    log::LOG_OBJECT,
+    log::LOG_BODY,
     shard::SHARD,
+    shard::LARGE_SHARD,
+    shard::COMPOUND,
     id_index::ID_INDEX,
     catalog::CATALOG,
     framing::FRAMING,
     http::HTTP,
+    api::API,
+    api::STEPS,
+    api::ACCESS,
     terminal::TERMINAL,
+    send::SEND,
+    arguments::ARGUMENTS,
+    arguments::SETTINGS,
+    addresses::ADDRESSES,
 ];
 
 /// The memory that a decoder can use for any input: its empty columns, and rows without values.
@@ -60,15 +82,12 @@ const ARRIVAL: UnixNanos = UnixNanos(1_795_176_000_000_000_000);
 
 /// Decodes a request like the program.
 fn decode(format: BodyFormat, body: &[u8]) -> Result<DecodedRequest, String> {
-    decode_request(&RawRequest {
-        tenant: Tenant::default(),
-        format,
-        arrival: ARRIVAL,
-        service: None,
-        timezone: None,
-        options: Vec::new(),
-        body: Bytes::copy_from_slice(body),
-    })
+    decode_request(&request(format, body))
+}
+
+/// Makes a request without parameters.
+fn request(format: BodyFormat, body: &[u8]) -> RawRequest {
+    RawRequest::of(Tenant::default(), format, ARRIVAL, body.to_vec())
 }
 
 fn decode_request(request: &RawRequest) -> Result<DecodedRequest, String> {

@@ -83,7 +83,7 @@ pub(super) const LOGS: Target = Target {
     read: logs,
     seeds: || workload(Signal::Logs),
     words: WORDS,
-    bytes_max: 4096,
+    bytes_max: 8192,
     memory_bytes: DECODER_BYTES,
     soak_runs: 20_000,
 };

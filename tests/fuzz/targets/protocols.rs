@@ -19,7 +19,11 @@ const NEXT: u8 = 0x1f;
 pub(super) const SYSLOG: Target = Target {
     name: "syslog",
     read: |input| stream("syslog", input),
-    seeds: || seeds("syslog"),
+    seeds: || {
+        let datagrams =
+            b"<14>shop[901]: paid\x1f<14>paid\x1f<189>12: *Mar  1 18:46:11.012: %SYS-5-CONFIG_I: a";
+        [seeds("syslog"), vec![datagrams.into()]].concat()
+    },
     words: &[
         "<191>",
         "1 ",
@@ -31,7 +35,7 @@ pub(super) const SYSLOG: Target = Target {
         "[a b=\"\\]",
         "Dec  8 01:12:03 ",
     ],
-    bytes_max: 1024,
+    bytes_max: 2048,
     memory_bytes: DECODER_BYTES,
     soak_runs: 2_000,
 };
@@ -93,13 +97,13 @@ pub(super) const DATADOG: Target = Target {
 pub(super) const ZIPKIN: Target = Target {
     name: "zipkin",
     read: |input| body(BodyFormat::Zipkin, input),
-    seeds: || vec![zipkin()],
+    seeds: || with_variant(zipkin(), "timestamp", "unknown"),
     ..LOKI
 };
 pub(super) const JAEGER: Target = Target {
     name: "jaeger",
     read: |input| body(BodyFormat::Jaeger, input),
-    seeds: || vec![jaeger()],
+    seeds: || with_variant(jaeger(), "CHILD_OF", "FOLLOWS_FROM"),
     ..LOKI
 };
 pub(super) const KAFKA: Target = Target {
@@ -133,6 +137,33 @@ const JSON_WORDS: &[&str] = &[
 
 fn seeds(protocol: &str) -> Vec<Vec<u8>> {
     recorded(0).into_iter().filter(|it| it.protocol == protocol).map(|it| it.bytes).collect()
+}
+
+/// Returns a seed, and a copy of it in which a word is replaced.
+fn with_variant(seed: Vec<u8>, word: &str, replacement: &str) -> Vec<Vec<u8>> {
+    let variant = String::from_utf8_lossy(&seed).replace(word, replacement);
+    vec![seed, variant.into()]
+}
+
+/// Returns bodies as the write-ahead log stores them, such as the batches of streams.
+pub(super) fn stored_bodies() -> Vec<(BodyFormat, Vec<u8>)> {
+    let settings = IngestSettings::default();
+    let message = KafkaMessage { value: b"paid"[..].into(), ..KafkaMessage::default() };
+    let mut bodies = kafka_bodies(vec![message]);
+    for name in ["syslog", "forward", "journald", "gelf"] {
+        let source = Source::named(name).unwrap();
+        for sent in seeds(name) {
+            let messages = cut(source, &settings, &sent, usize::MAX).into_iter().flatten();
+            bodies.extend(batch(source, &settings, messages));
+        }
+    }
+    bodies.push((BodyFormat::ElasticsearchDocument, br#"{"message":"paid"}"#.into()));
+    let otlp = br#"{"resourceLogs":[{"scopeLogs":[{"logRecords":[
+        {"body":{"stringValue":"{\"request_id\":\"req-7\"}"}},
+        {"body":{"kvlistValue":{"values":[{"key":"request_id","value":{"stringValue":"req-8"}}]}}}
+    ]}]}]}"#;
+    bodies.push((BodyFormat::OtlpLogsJson, otlp.into()));
+    bodies
 }
 
 fn body(format: BodyFormat, input: &[u8]) {

@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use needle_query::{Query, QueryError};
+use needle_query::{Query, QueryError, describe};
 use needle_storage::BodyFormat;
 use needle_storage::DecodedRequest;
 use needle_storage::model::RecordsView;
@@ -12,6 +12,7 @@ use needle_storage::predicate::Predicate;
 
 use super::{decode, same};
 use crate::Target;
+use crate::examples::queries;
 use crate::files::workload;
 use crate::workload::Signal;
 
@@ -84,6 +85,24 @@ pub(super) const QUERY: Target = Target {
     soak_runs: 100_000,
 };
 
+pub(super) const EDITOR: Target =
+    Target { name: "editor", read: editor, soak_runs: 20_000, ..QUERY };
+
+/// Steps and functions that the examples of the manual lack.
+pub(super) const RARE_STEPS: [&str; 11] = [
+    "{service_name=~\".+\"} |= \"a\" level:info | count()",
+    "| set a = template_call('add', '0x1f', '2.0'), b = template_call('mulf', '1.5e3', 0.1)",
+    "| set a = template_call('substr', 1, 3, body), b = template_call('lt', body, 'b')",
+    "| set a = template_call('printf', '%g %5.2s %x', 0.5, body, 7)",
+    "| set a = if(level:error, lower(body), concat('x', 1.5s)), b = replace(body, /(a)/, '$1')",
+    "| set a = round(pow(-2, 3) % 7, 2), b = subnet('10.1.2.3', 24), c = coalesce(x, bytes('2 kB'))",
+    "| set a = event(a:b, 'k'), b = links('k'), c = member(labels(stream_labels(), 'a', 1), 'a')",
+    "| where fits(body, '<_> a') | set a = convert(body, 'seconds'), b = template_call('div', 4, 2)",
+    "| where trace_group(name, kind:span) | set a = self_time(), b = own_time(), c = total(1)",
+    "| p99.9(duration), stddev(duration), last(name) every 1m offset 15s",
+    "{service_name=~\".+\"} | line_format `{{printf \"%-5.2f %q\" 1.5 .service_name}}`",
+];
+
 /// Logs and spans with fields of all types.
 static RECORDS: LazyLock<Vec<DecodedRequest>> = LazyLock::new(|| {
     let json = r#"{"time":"2026-06-01T12:00:00Z","level":"warn","service":"shop","msg":"payment refused: a (b)","request_id":"req-7","code":502,"share":0.5,"ok":true,"none":null,"list":[1,"x"]}
@@ -135,6 +154,18 @@ fn query(input: &[u8]) {
     same(&found, &meant, "in other words it means something else");
 }
 
+/// Describes and completes a text as for the editor of the browser, which must accept exactly the
+/// queries that the parser accepts.
+fn editor(input: &[u8]) {
+    let text = String::from_utf8_lossy(input);
+    let caret = crc32fast::hash(input) as usize % (text.len() + 1);
+    let description = describe(&text, Some(text.floor_char_boundary(caret)));
+    same(&description.error.is_none(), &Query::parse(&text).is_ok(), "whether it is valid");
+    for token in &description.tokens {
+        assert!(token.start <= token.end && token.end <= text.len(), "{token:?} is outside");
+    }
+}
+
 pub(super) fn placed(text: &str, error: &QueryError) {
     let QueryError::Language { message, position, caret } = error else {
         panic!("not an error of the language: {error}")
@@ -157,10 +188,11 @@ fn seeds() -> Vec<Vec<u8>> {
         serde_json::from_str(include_str!("../../../query/golden.json")).unwrap();
     let golden =
         golden.iter().filter_map(|entry| Some(entry["query"].as_str()?.as_bytes().to_vec()));
-    let pages = include_str!("../../../docs/query-language.md")
-        .lines()
-        .filter_map(|line| line.split("   ").next());
-    golden
-        .chain(pages.filter(|line| !line.is_empty()).map(|line| line.as_bytes().to_vec()))
-        .collect()
+    let examples = ["query", "pipe", "refused"].into_iter().flat_map(queries).map(Vec::from);
+    let habits = [
+        "a:[1 TO 5} && b IN (1, 'x') || !c",
+        "{kind=server} >> {status=error}",
+        "level:error | patterns",
+    ];
+    golden.chain(examples).chain(RARE_STEPS.map(Vec::from)).chain(habits.map(Vec::from)).collect()
 }

@@ -8,7 +8,8 @@ _needle_live_values() {
     if [[ ${#COMPREPLY[@]} -eq 0 ]]; then
         _needle "$@"
     elif [[ ${COMPREPLY[0]} == *: ]]; then
-        compopt -o nospace
+        # macOS has bash 3.2, and compopt is new in 4.0 (NEWS of bash).
+        compopt -o nospace 2>/dev/null || true
     fi
 }
 complete -F _needle_live_values -o bashdefault -o default needle

@@ -1,6 +1,6 @@
 //! `needle tail`: prints new records as the server accepts them.
 
-mod sse;
+pub(crate) mod sse;
 
 use std::collections::HashSet;
 use std::io;

@@ -27,7 +27,8 @@ pub struct ClusterSettings {
     pub program: String,
     /// The name that `needle cluster` shows; the host name if it is empty.
     pub name: String,
-    /// How long, in milliseconds, a node may be silent before others take over its work.
+    /// How long, in milliseconds, a node may be silent before it counts as gone. Others take over
+    /// its work after a quarter of this.
     pub lease_ms: u64,
     /// The size, in bytes, of the parts of objects that are kept on the local disk.
     pub cache_bytes_max: u64,

@@ -165,10 +165,14 @@ impl StoreInner {
         if due { self.flush_once() } else { Ok(false) }
     }
 
+    /// Flushes all records that were accepted before this call. It does not wait for an empty
+    /// memtable, which a server with many senders never has.
     pub(crate) fn flush_all(&self) -> Result<(), FlushError> {
-        // Batches whose flush failed come first, then later ones.
-        while self.flush_once()? {}
-        Ok(())
+        // Batches whose flush runs or has failed come first, then later ones.
+        if self.state.read().accepted.immutable.is_some() {
+            self.flush_once()?;
+        }
+        self.flush_once().map(drop)
     }
 
     /// Flushes the accepted records. Returns whether there were any.

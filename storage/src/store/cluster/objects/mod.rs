@@ -36,6 +36,7 @@ use super::metrics::ObjectRequests;
 use super::network::Network;
 use crate::layout::SYSTEM_DIR;
 use create::{Creation, transfer_time};
+pub use store_address::fuzzing::store_settings;
 pub use store_address::{AwsCredentialProvider, aws_credentials};
 
 /// How long the first byte of a read, or the listing of one small folder, may take.

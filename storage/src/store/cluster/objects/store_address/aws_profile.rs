@@ -99,7 +99,7 @@ fn read(
 }
 
 /// The settings below all headers with this title; none if there is no such header.
-fn section(text: &str, title: &str) -> Option<Settings> {
+pub(super) fn section(text: &str, title: &str) -> Option<Settings> {
     let (mut found, mut is_inside) = (None, false);
     // The last setting without a value, and its indentation.
     let mut outer: Option<(String, usize)> = None;

@@ -62,7 +62,7 @@ pub(super) fn builder(
 
 /// Reads `AccountName=…;AccountKey=…`
 /// (<https://learn.microsoft.com/azure/storage/common/storage-configure-connection-string>).
-fn connection(text: &str) -> Result<Settings, String> {
+pub(super) fn connection(text: &str) -> Result<Settings, String> {
     let invalid = || {
         format!(
             "{CONNECTION_STRING} is invalid: give AccountName=NAME;AccountKey=KEY, or \

@@ -4,6 +4,7 @@
 mod aws;
 mod aws_profile;
 mod azure;
+pub(crate) mod fuzzing;
 #[cfg(test)]
 mod tests;
 mod variables;

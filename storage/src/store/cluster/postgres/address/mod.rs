@@ -6,6 +6,7 @@
 
 mod certificate;
 mod error;
+pub(crate) mod fuzzing;
 mod hosts;
 mod keywords;
 mod order;

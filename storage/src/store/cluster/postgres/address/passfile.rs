@@ -30,7 +30,7 @@ pub(super) fn password(file: &Path, host: &Host, config: &Config) -> Option<Vec<
 
 /// The password of the first line `host:port:database:user:password` that matches. A field may be
 /// `*`, and a backslash escapes.
-fn find(lines: &[u8], wanted: [&str; 4]) -> Option<Vec<u8>> {
+pub(super) fn find(lines: &[u8], wanted: [&str; 4]) -> Option<Vec<u8>> {
     let lines = lines.strip_prefix("\u{feff}".as_bytes()).unwrap_or(lines);
     lines.split(|byte| *byte == b'\n').find_map(|line| {
         let mut bytes = line.strip_suffix(b"\r").unwrap_or(line).iter().copied();

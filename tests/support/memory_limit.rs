@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
+use std::process::Command;
 
 use crate::harness::{Server, poll};
 
@@ -16,7 +17,7 @@ const MORE_BYTES: u64 = 16 << 20;
 const STEP_BYTES: u64 = 256 << 10;
 
 /// A control group, which is removed when this is dropped.
-pub(crate) struct Cage {
+pub struct Cage {
     folder: PathBuf,
     limit: PathBuf,
     usage: PathBuf,
@@ -24,7 +25,7 @@ pub(crate) struct Cage {
 
 impl Cage {
     /// Creates a control group.
-    pub(crate) fn new(name: &str) -> Cage {
+    pub fn new(name: &str) -> Cage {
         let cage = VERSIONS.iter().find_map(|(parent, [limit, usage])| {
             let folder =
                 PathBuf::from(parent).join(format!("needle-{name}-{}", std::process::id()));
@@ -36,19 +37,26 @@ impl Cage {
     }
 
     /// Creates a control group with a limit.
-    pub(crate) fn with_limit(name: &str, bytes: u64) -> Cage {
+    pub fn with_limit(name: &str, bytes: u64) -> Cage {
         let cage = Cage::new(name);
         fs::write(&cage.limit, bytes.to_string()).unwrap();
         cage
     }
 
+    /// Creates a command that runs a program in the group from its first instruction.
+    pub fn command(&self, program: &str) -> Command {
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo $$ > \"$0\" && exec \"$@\""]).arg(self.processes()).arg(program);
+        command
+    }
+
     /// The file for the ids of the processes in the group.
-    pub(crate) fn processes(&self) -> PathBuf {
+    fn processes(&self) -> PathBuf {
         self.folder.join("cgroup.procs")
     }
 
     /// Reduces the memory of a process until the kernel kills it.
-    pub(crate) fn starve(&self, server: &mut Server) {
+    pub fn starve(&self, server: &mut Server) {
         fs::write(&self.limit, "max").or_else(|_| fs::write(&self.limit, "-1")).unwrap();
         fs::write(self.processes(), server.process().id().to_string()).unwrap();
         let mut bytes = self.used().unwrap() + MORE_BYTES;
