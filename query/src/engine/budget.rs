@@ -8,8 +8,11 @@
 //! One tenant gets at most three quarters of the places and of the memory. The last eighth of both
 //! is for tenants that run no other query. The next query to run is
 //! the oldest of the tenant that runs the fewest.
+//!
+//! A query may pass one that waits for the memory of its tenant, but only with memory that the
+//! waiting one does not need. So a board refreshes while two long queries run one after the other.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use needle_storage::model::Tenant;
@@ -43,6 +46,8 @@ struct State {
     all: Usage,
     /// The work for tails and for other nodes has no tenant.
     tenants: HashMap<Option<Tenant>, Usage>,
+    /// The tenant and the bytes of each query that holds memory.
+    holders: BTreeMap<Ticket, (Option<Tenant>, usize)>,
     waiting: Vec<Waiter>,
     last_ticket: u64,
 }
@@ -146,7 +151,7 @@ impl Budget {
         while let Some(next) = self.next_to_run(&mut state) {
             let Waiter { ticket, tenant, bytes, admit } = state.waiting.remove(next);
             let held = Usage { places: 1, bytes };
-            state.replace(tenant.as_ref(), Usage::default(), held);
+            state.replace(ticket, tenant.as_ref(), Usage::default(), held);
             admitted.push((admit, Grant { budget: self.clone(), ticket, tenant, held }));
         }
         self.gauges.waiting.set(state.waiting.len() as i64);
@@ -157,33 +162,50 @@ impl Budget {
         result
     }
 
-    /// The position of the waiter to admit. None passes another that waits for the same memory.
+    /// Whether a query would delay an earlier one of its tenant by taking `more` bytes.
+    fn delays_earlier(
+        &self,
+        state: &State,
+        ticket: Ticket,
+        tenant: &Option<Tenant>,
+        more: usize,
+    ) -> bool {
+        let own = state.tenants.get(tenant).copied().unwrap_or_default();
+        let is_earlier = |it: &&Waiter| it.bytes > 0 && it.ticket < ticket && it.tenant == *tenant;
+        state.waiting.iter().filter(is_earlier).any(|earlier| {
+            let room = self.tenant_bytes_max() - earlier.bytes;
+            let waits_for_other_tenants = own.bytes <= room;
+            waits_for_other_tenants || state.bytes_after(earlier) + more > room
+        })
+    }
+
+    /// The position of the waiter to admit.
     fn next_to_run(&self, state: &mut State) -> Option<usize> {
         if state.all.places >= self.limits.places {
             return None;
         }
-        let State { all, tenants, waiting, .. } = state;
+        let all = state.all;
+        let tenants = &state.tenants;
         let usage = |waiter: &Waiter| tenants.get(&waiter.tenant).copied().unwrap_or_default();
-        waiting.sort_by_cached_key(|waiter| (usage(waiter).places, waiter.ticket));
+        state.waiting.sort_by_cached_key(|waiter| (usage(waiter).places, waiter.ticket));
         let limits = self.tenant_limits();
-        let mut lacking_own = Vec::new();
         let mut is_memory_awaited = false;
-        for (position, waiter) in waiting.iter().enumerate() {
+        for (position, waiter) in state.waiting.iter().enumerate() {
             let own = usage(waiter);
             let of_all = self.limits_beside(own.places);
-            if own.places >= limits.places
-                || all.places >= of_all.places
-                || (waiter.bytes > 0 && lacking_own.contains(&&waiter.tenant))
-            {
+            if own.places >= limits.places || all.places >= of_all.places {
                 continue;
             }
             if waiter.bytes == 0 {
                 return Some(position);
-            } else if own.bytes + waiter.bytes > limits.bytes {
-                lacking_own.push(&waiter.tenant);
-            } else if is_memory_awaited || all.bytes + waiter.bytes > of_all.bytes {
-                is_memory_awaited = true;
-            } else {
+            }
+            if own.bytes + waiter.bytes > limits.bytes
+                || self.delays_earlier(state, waiter.ticket, &waiter.tenant, waiter.bytes)
+            {
+                continue;
+            }
+            is_memory_awaited |= all.bytes + waiter.bytes > of_all.bytes;
+            if !is_memory_awaited {
                 return Some(position);
             }
         }
@@ -192,8 +214,19 @@ impl Budget {
 }
 
 impl State {
-    /// Counts that a tenant holds something else than before.
-    fn replace(&mut self, tenant: Option<&Tenant>, before: Usage, after: Usage) {
+    /// The memory of the queries of its tenant that have arrived after a waiter.
+    fn bytes_after(&self, waiter: &Waiter) -> usize {
+        let later = self.holders.range(waiter.ticket..).map(|(_, holder)| holder);
+        later.filter(|(tenant, _)| *tenant == waiter.tenant).map(|(_, bytes)| bytes).sum()
+    }
+
+    /// Counts that a query holds something else than before.
+    fn replace(&mut self, ticket: Ticket, tenant: Option<&Tenant>, before: Usage, after: Usage) {
+        let (_, bytes) = self.holders.entry(ticket).or_insert_with(|| (tenant.cloned(), 0));
+        *bytes = *bytes + after.bytes - before.bytes;
+        if *bytes == 0 {
+            self.holders.remove(&ticket);
+        }
         let own = self.tenants.entry(tenant.cloned()).or_default();
         for usage in [&mut self.all, &mut *own] {
             usage.places = usage.places + after.places - before.places;
@@ -210,22 +243,19 @@ impl Grant {
         self.held.bytes
     }
 
-    /// Grows to so many bytes if they are free, and no earlier query of its tenant waits for
-    /// memory.
+    /// Grows to so many bytes if they are free, and if that delays no earlier query of its tenant.
     pub(super) fn try_grow_to(&mut self, bytes: usize) -> bool {
         let Grant { budget, ticket, tenant, held } = self;
         let more = bytes.saturating_sub(held.bytes);
         budget.update(|state| {
             let own = state.tenants.get(tenant).copied().unwrap_or_default();
             let of_all = budget.limits_beside(own.places - held.places);
-            let is_ahead =
-                |it: &Waiter| it.bytes > 0 && it.ticket < *ticket && it.tenant == *tenant;
             let is_free = state.all.bytes + more <= of_all.bytes
                 && own.bytes + more <= budget.tenant_bytes_max()
-                && !state.waiting.iter().any(is_ahead);
+                && !budget.delays_earlier(state, *ticket, tenant, more);
             if is_free {
                 let grown = Usage { bytes: held.bytes + more, ..*held };
-                state.replace(tenant.as_ref(), std::mem::replace(held, grown), grown);
+                state.replace(*ticket, tenant.as_ref(), std::mem::replace(held, grown), grown);
             }
             is_free
         })
@@ -244,7 +274,8 @@ impl Grant {
     fn keep(&mut self, kept: Usage) {
         let before = std::mem::replace(&mut self.held, kept);
         if before != kept {
-            self.budget.update(|state| state.replace(self.tenant.as_ref(), before, kept));
+            self.budget
+                .update(|state| state.replace(self.ticket, self.tenant.as_ref(), before, kept));
         }
     }
 }
@@ -304,13 +335,30 @@ mod tests {
     }
 
     #[test]
-    fn a_query_that_waits_for_memory_is_passed_only_by_those_that_need_none() {
+    fn small_queries_pass_a_large_one_and_do_not_delay_it() {
+        let budget = Budget::new(16, 100, BudgetGauges::default());
+        let running = ask(&budget, "shop", 40).ok().unwrap();
+        let large = ask(&budget, "shop", 50).unwrap_err();
+        let first = ask(&budget, "shop", 10).ok().unwrap();
+        let mut second = ask(&budget, "shop", 0).ok().unwrap();
+        assert!(second.try_grow_to(15) && !second.try_grow_to(16));
+        let third = ask(&budget, "shop", 10).unwrap_err();
+        drop(first);
+        let third = third.now_or_never().unwrap();
+        drop(running);
+        assert_eq!(large.now_or_never().map(|grant| grant.bytes()), Some(50));
+        drop((second, third));
+        assert!(budget.state.lock().holders.is_empty());
+    }
+
+    #[test]
+    fn a_query_that_waits_for_memory_is_not_passed_with_the_memory_that_it_needs() {
         let budget = Budget::new(8, 100, BudgetGauges::default());
         let mut first = ask(&budget, "shop", 50).ok().unwrap();
         let large = ask(&budget, "shop", 70).unwrap_err();
         let mut small = ask(&budget, "shop", 10).unwrap_err();
         let mut later = ask(&budget, "shop", 0).ok().unwrap();
-        assert!(!later.try_grow_to(1) && !first.try_grow_to(76) && first.try_grow_to(65));
+        assert!(!later.try_grow_to(6) && !first.try_grow_to(76) && first.try_grow_to(65));
         let other = ask(&budget, "other", 10).ok().unwrap();
         assert!((&mut small).now_or_never().is_none());
         drop(large);

@@ -30,7 +30,7 @@ pub(super) fn budget_bytes(settings: &QuerySettings, storage: &StoreSettings) ->
 }
 
 /// The memory that a query of some kind needs for its work, beside its plans and pages. The figures
-/// are the peaks of docs/performance.md less the idle server.
+/// are the peaks of `make bench-causes` and `make bench-pages` less the idle server.
 fn work_bytes(kind: &str, snapshot: &Snapshot) -> usize {
     let (record_bytes, bytes_max) = match kind {
         "why" => (1_024, 128 << 20),
