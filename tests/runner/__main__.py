@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import cargo
 import needs
@@ -115,7 +116,7 @@ def production_steps(report: Report) -> list[Step]:
         arguments = []
         if not skipped and os.environ.get("MINUTES") != "0":
             program = os.environ.get("PROGRAM") or cargo.build_release()
-            os.environ["PROGRAM"] = os.path.abspath(program)
+            os.environ["PROGRAM"] = str(Path(program).resolve())
             arguments = ["--include-ignored", "--nocapture"]
         cargo.test(suite.arguments, arguments, report.test_seconds)
 
