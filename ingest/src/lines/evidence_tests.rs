@@ -164,9 +164,11 @@ fn a_priority_gives_way_only_where_it_is_a_default() {
     check(&[
         ("<14>Dec  1 10:00:00 h1 shop[7]: ERROR gone", "2026-12-01T10:00:00Z error shop gone"),
         ("<11>Dec  1 10:00:00 h1 shop[7]: INFO:cart:up", "2026-12-01T10:00:00Z info shop up"),
+        // Docker gives this priority to all of stderr.
+        ("<11>Dec  1 10:00:00 h1 shop[7]: DEBUG up", "2026-12-01T10:00:00Z debug shop up"),
         (
-            "<11>Dec  1 10:00:00 h1 shop[7]: DEBUG port is open",
-            "2026-12-01T10:00:00Z error shop DEBUG port is open",
+            "<12>Dec  1 10:00:00 h1 shop[7]: DEBUG port is open",
+            "2026-12-01T10:00:00Z warn shop DEBUG port is open",
         ),
     ]);
 }

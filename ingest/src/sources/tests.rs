@@ -139,10 +139,14 @@ fn a_local_time_of_syslog_gets_the_zone_of_its_arrival() {
 
 #[test]
 fn a_syslog_message_is_the_same_on_its_port_and_as_a_line() {
-    let headers =
-        ["<14>1 2026-12-18T23:59:58Z web1 shop - - -", "<12>Dec 18 23:59:58 web1 shop[7]:"];
+    let headers = [
+        "<14>1 2026-12-18T23:59:58Z web1 shop - - -",
+        "<11>Dec 18 23:59:58 web1 shop[7]:",
+        "<12>Dec 18 23:59:58 web1 shop[7]:",
+    ];
     for (line, time) in [
         ("ERROR gone", "2026-12-18T23:59:58Z"),
+        ("DEBUG port is open", "2026-12-18T23:59:58Z"),
         ("2026-12-01T10:00:00Z ERROR gone", "2026-12-01T10:00:00Z"),
         (r#"{"time":"2026-12-01T10:00:00Z","msg":"gone"}"#, "2026-12-01T10:00:00Z"),
         ("2026-12-18T23:59:58.25Z INFO up", "2026-12-18T23:59:58.25Z"),
