@@ -138,6 +138,23 @@ fn a_local_time_of_syslog_gets_the_zone_of_its_arrival() {
 }
 
 #[test]
+fn a_syslog_sender_may_be_east_or_west_of_utc_or_late() {
+    for (written, seconds_after_arrival) in [
+        ("Dec 18 18:59:59", -1),
+        ("Dec 18 16:00:01", 1),
+        ("Dec 18 20:29:58", -2),
+        ("Dec 19 05:30:01", 1),
+        ("Dec 18 23:45:00", -900),
+        ("Dec 18 22:59:00", -3_660),
+    ] {
+        let message = format!("<14>{written} web1 shop[9]: up");
+        let (logs, _) = of_messages("syslog", &[message.as_bytes()]);
+        let seconds = logs[0].common.time.since(ARRIVAL) / 1_000_000_000;
+        assert_eq!(seconds, seconds_after_arrival, "{written}");
+    }
+}
+
+#[test]
 fn a_syslog_message_is_the_same_on_its_port_and_as_a_line() {
     let headers = [
         "<14>1 2026-12-18T23:59:58Z web1 shop - - -",

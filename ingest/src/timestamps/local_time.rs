@@ -47,7 +47,7 @@ pub(super) fn is_prompt(time: UnixNanos, envelope: UnixNanos) -> bool {
 }
 
 impl TimestampParser<'_> {
-    /// The time of the envelope, if one was written: the arrival says nothing about a zone.
+    /// The time of the envelope, if one was written.
     pub(super) fn stamped(&self) -> Option<UnixNanos> {
         self.envelope.get().filter(|envelope| *envelope != self.arrival)
     }
@@ -59,8 +59,9 @@ impl TimestampParser<'_> {
         time: UnixNanos,
         offset_seconds: Option<i32>,
     ) -> Option<UnixNanos> {
-        let (quarters, delay) = difference(time, self.stamped()?);
-        let clock = self.seen.local_clock.get();
+        let (quarters, delay) = difference(time, self.envelope.get()?);
+        let seen = self.stamped().map_or(&self.seen.sender_clock, |_| &self.seen.local_clock);
+        let clock = seen.get();
         let is_late = delay > PROMPT_NS_MAX || clock.fits < 0;
         let is_known = quarters == 0 || quarters == clock.quarters;
         let offset =
@@ -77,7 +78,7 @@ impl TimestampParser<'_> {
                 1.. => offset() <= EAST_QUARTERS_MAX,
                 _ => !is_late && is_west(),
             };
-        self.seen.local_clock.set(LocalClock {
+        seen.set(LocalClock {
             quarters: if fits && quarters != 0 { quarters } else { clock.quarters },
             fits: clock.fits + if fits { 1 } else { -1 },
         });

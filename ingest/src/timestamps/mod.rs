@@ -84,6 +84,8 @@ struct Seen {
     /// Whether most times of the lines have `AM` or `PM`.
     has_halves: OnceCell<bool>,
     local_clock: Cell<LocalClock>,
+    /// The same for the headers of syslog messages, whose envelope is their arrival.
+    sender_clock: Cell<LocalClock>,
     /// Both readings of the last time that had two.
     fold: Cell<Option<Fold>>,
     /// The last time that was placed in an hour that comes twice.
