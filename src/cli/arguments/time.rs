@@ -2,7 +2,7 @@
 
 use anyhow::{Context, bail};
 use jiff::civil::{DateTime, Time};
-use jiff::tz::{Offset, TimeZone};
+use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, ToSpan, Zoned};
 pub(crate) use needle_query::human_duration;
 use needle_storage::predicate::length_of_time;
@@ -171,8 +171,8 @@ pub(crate) fn parse_zone(text: &str) -> anyhow::Result<TimeZone> {
     if text.eq_ignore_ascii_case("utc") || text == "Z" {
         return Ok(TimeZone::UTC);
     }
-    if let Some(offset) = offset(text) {
-        return Ok(TimeZone::fixed(offset));
+    if let Some(zone) = offset_zone(text) {
+        return Ok(zone);
     }
     TimeZone::get(text).ok().with_context(|| {
         format!("unknown time zone {text:?}: try utc, local, Europe/Berlin or +01:00")
@@ -192,16 +192,11 @@ pub(crate) fn zone_name(text: &str) -> anyhow::Result<String> {
     })
 }
 
-fn offset(text: &str) -> Option<Offset> {
-    let sign = match text.as_bytes().first()? {
-        b'+' => 1,
-        b'-' => -1,
-        _ => return None,
-    };
-    let (hours, minutes) = text[1..].split_once(':').unwrap_or((&text[1..], "0"));
-    let hours = i32::from(hours.parse::<i16>().ok()?);
-    let minutes = i32::from(minutes.parse::<i16>().ok()?);
-    Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()
+/// Parses an offset as the server does, but also without leading zeros.
+fn offset_zone(text: &str) -> Option<TimeZone> {
+    let digits = text.strip_prefix(['+', '-']).filter(|it| it.ends_with(char::is_numeric))?;
+    let parts = Vec::from_iter(digits.split(':').map(|part| format!("{part:0>2}")));
+    needle_query::zone_of(&format!("{}{}", &text[..1], parts.join(":"))).ok()
 }
 
 #[cfg(test)]
@@ -287,14 +282,16 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_whose_seconds_overflow_is_unknown() {
-        assert!(parse_zone("+596523:35791394").is_err());
+    fn an_impossible_offset_is_unknown() {
+        for text in ["+596523:35791394", "+02:99", "+00:999", "+01:-30", "+", "+1:"] {
+            assert!(parse_zone(text).is_err(), "{text}");
+        }
     }
 
     #[test]
     fn zones() {
-        for text in ["utc", "UTC", "local", "Europe/Berlin", "+01:00", "-0530", "+1"] {
-            assert_eq!(parse_zone(text).is_ok(), text != "-0530", "{text}");
+        for text in ["utc", "UTC", "local", "Europe/Berlin", "+01:00", "-0530", "+1", "+5:30"] {
+            assert!(parse_zone(text).is_ok(), "{text}");
         }
         assert!(parse_zone("Mars/Olympus").unwrap_err().to_string().contains("Europe/Berlin"));
     }
