@@ -78,6 +78,9 @@ pub(crate) fn nested_too_deeply() -> SqlError {
     ))
 }
 
+/// The start of `generate_signature_error_msg` in datafusion-expr.
+const WRONG_ARGUMENTS: &str = "No function matches";
+
 /// Converts an error in the statement `text`.
 pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
     let span = error.diagnostic().and_then(|known| known.span);
@@ -121,11 +124,15 @@ pub(crate) fn of(error: &DataFusionError, text: &str) -> SqlError {
     }
 }
 
-/// The `status` of a span stays a text where a statement passes it on.
+/// Adds what to do about a text in the place of a number.
 fn with_hint(message: String) -> String {
+    // The `status` of a span stays a text where a statement passes it on.
     let is_status = |status| message.contains(&format!("Cannot cast string '{status}'"));
     if ["unset", "ok", "error"].into_iter().any(is_status) {
         return format!("{message}; for the status code of a span, select status_code");
+    }
+    if message.starts_with(WRONG_ARGUMENTS) && message.contains("Utf8") {
+        return format!("{message}; Utf8 is text, and TRY_CAST(x AS DOUBLE) reads it as a number");
     }
     message
 }
@@ -134,7 +141,9 @@ fn with_hint(message: String) -> String {
 fn sentence(message: &str) -> String {
     let first = message.split("\n\nbacktrace").next().unwrap_or(message);
     // `type_coercion/functions.rs` of datafusion-expr calls that user's error internal.
-    let advice = first.find("No function matches").filter(|_| first.contains("Internal error"));
+    let advice = first
+        .find(WRONG_ARGUMENTS)
+        .filter(|_| first.contains("Internal error") || first.contains("Failed to coerce"));
     first[advice.unwrap_or(0)..].split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

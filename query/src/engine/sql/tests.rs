@@ -543,7 +543,7 @@ fn between_with_types_that_do_not_fit_is_an_error_of_the_statement() {
 #[test]
 fn an_argument_of_the_wrong_type_is_an_error_of_the_statement() {
     let error = run(&shop(), "SELECT avg(service) FROM logs").expect_err("a text").to_string();
-    assert!(error.contains("No function matches") && !error.contains("bug"), "{error}");
+    assert!(error.contains("TRY_CAST") && !error.contains("bug"), "{error}");
 }
 
 #[test]
