@@ -20,7 +20,7 @@ use super::http2_flood::{ControlFrameLimiter, PREFACE};
 const BARE_RESPONSES: [(&str, &str); 2] = [
     (
         "HTTP/1.1 400 Bad Request\r\n",
-        "encode blanks and the characters < > \" { } | \\ ^ ` in an address, e.g. with curl -G \
+        "encode spaces and the characters < > \" { } | \\ ^ ` in an address, e.g. with curl -G \
          --data-urlencode 'q=level>=warn'",
     ),
     (

@@ -21,7 +21,7 @@ impl DropTable {
         // The name is the value of a label, which prometheus-client does not escape.
         let is_plain = |it: char| it.is_alphanumeric() || " _-.".contains(it);
         if self.name.is_empty() || !self.name.chars().all(is_plain) {
-            return Err("invalid name: use letters, digits, blanks, `_`, `-` and `.`".to_owned());
+            return Err("invalid name: use letters, digits, spaces, `_`, `-` and `.`".to_owned());
         }
         if earlier.iter().any(|rule| rule.name == self.name) {
             return Err("another rule has this name: rename one of them".to_owned());

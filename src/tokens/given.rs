@@ -43,7 +43,7 @@ impl GivenTokens {
     fn add(&mut self, scope: TokenScope, token: &str) -> Result<(), String> {
         if token.len() < CHARACTERS_MIN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(format!(
-                "a token needs {CHARACTERS_MIN} or more ASCII characters without blanks: make one \
+                "a token needs {CHARACTERS_MIN} or more ASCII characters without spaces: make one \
                  with `openssl rand -hex 32`"
             ));
         }

@@ -41,7 +41,7 @@ macro_rules! metrics {
 metrics! {
     /// The metrics of every store.
     pub(crate) struct Metrics {
-        /// Records read from the log at start, acknowledged before it.
+        /// Records read from the write-ahead log at start, acknowledged before it.
         pub(crate) records_replayed: Counter = "needle_storage_records_replayed",
         /// Requests rejected because memory was full or the backlog too old.
         pub(crate) requests_pushed_back: Counter = "needle_storage_requests_pushed_back",

@@ -39,8 +39,8 @@ pub struct StoreSettings {
     /// The maximum size of all files in the data folder, in bytes; the oldest shards are deleted to
     /// stay below it. None: no limit.
     pub disk_limit_bytes: Option<u64>,
-    /// How long, in milliseconds, duplicates of a request are recognised; longer while the request
-    /// is still in the log.
+    /// How long, in milliseconds, duplicates of a batch are recognised; longer while the batch is
+    /// still in the write-ahead log.
     #[serde(alias = "repetition_window_ms")]
     pub dedup_window_ms: u64,
     /// Shards kept open for reading.

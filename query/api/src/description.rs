@@ -138,7 +138,7 @@ pub enum ColumnRole {
     Id,
 }
 
-/// The filter or a `where`, with the blanks after it. A `where` begins with its `|`.
+/// The filter or a `where`, with the spaces after it. A `where` begins with its `|`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = QueryClause)]
 pub struct Clause {

@@ -191,7 +191,7 @@ fn absent(field: &Field, known: &FieldCounts) -> Option<String> {
     let is_operand = |part: &str| candidates.contains(&part) || part.parse::<f64>().is_ok();
     Some(match nearest(&name, &candidates) {
         _ if name.split(['+', '-', '*', '/', '%']).all(|part| part != name && is_operand(part)) => {
-            format!("no record has the field `{name}`: to compute, put blanks around the operator")
+            format!("no record has the field `{name}`: to compute, put spaces around the operator")
         }
         Some(meant) => format!("no record has the field `{name}`; did you mean `{meant}`?"),
         None => format!(

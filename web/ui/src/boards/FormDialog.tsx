@@ -75,7 +75,7 @@ export function NameField({ label, value, onChange }: NameFieldProps) {
         required
         // An address drops a part that is only one or two dots.
         pattern="(?!\s*\.{0,2}\s*$).*"
-        title="More than blanks or dots"
+        title="More than spaces or dots"
         value={value}
         onChange={(event) => onChange(event.target.value)}
       />
