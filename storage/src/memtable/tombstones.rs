@@ -58,9 +58,18 @@ impl Tombstones {
         RowRanges::of_rows(rows)
     }
 
-    /// The deleted rows of a shard. Those of an id come from its index, and those of a list from
-    /// the column of record ids.
+    /// The deleted rows of a shard.
     pub(crate) fn rows_of_shard(&self, shard: &ShardReader) -> Result<RowRanges, ShardError> {
+        self.rows_among(shard, &shard.all())
+    }
+
+    /// The deleted ones of some rows of a shard. Those of an id come from its index. For a list, it
+    /// reads the record ids of these rows only, so a lookup stays quick in a large shard.
+    pub(crate) fn rows_among(
+        &self,
+        shard: &ShardReader,
+        among: &RowRanges,
+    ) -> Result<RowRanges, ShardError> {
         let ShardMeta { record_min, record_max, .. } = shard.meta;
         let mut rows = RowRanges::default();
         let mut terms = Vec::new();
@@ -69,7 +78,7 @@ impl Tombstones {
             match target {
                 Target::Term(term) if record_max < *before => terms.push(term.clone()),
                 Target::Term(term) => {
-                    let carrying = shard.rows_with(std::slice::from_ref(term))?;
+                    let carrying = shard.rows_with(std::slice::from_ref(term))?.and(among);
                     rows = rows.or(&rows_by_id(shard, &carrying, |record| record < *before)?);
                 }
                 Target::List(list) if list.has_between(record_min, record_max) => lists.push(list),
@@ -77,11 +86,11 @@ impl Tombstones {
             }
         }
         if !terms.is_empty() {
-            rows = rows.or(&shard.rows_with(&terms)?);
+            rows = rows.or(&shard.rows_with(&terms)?.and(among));
         }
         if !lists.is_empty() {
             let is_listed = |record| lists.iter().any(|list| list.contains(record));
-            rows = rows.or(&rows_by_id(shard, &shard.all(), is_listed)?);
+            rows = rows.or(&rows_by_id(shard, among, is_listed)?);
         }
         Ok(rows)
     }
@@ -148,4 +157,42 @@ fn rows_by_id(
         Ok(true)
     })?;
     Ok(RowRanges::of_rows(wanted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{LogRow, LogsBuilder, Signal, Tenant, UnixNanos};
+    use crate::shard::tests::opened;
+    use crate::wal::DecodedRequest;
+
+    #[test]
+    fn a_list_is_compared_only_with_the_rows_of_a_read() {
+        let mut logs = LogsBuilder::with_capacity(0);
+        for time in 0..1_000 {
+            logs.append(&LogRow { timestamp: UnixNanos(time), ..LogRow::default() });
+        }
+        let decoded = DecodedRequest {
+            signal: Signal::Logs,
+            records: logs.finish(),
+            has_own_timestamps: true,
+        };
+        let mut batch = MemBatch::new(Tenant::default(), decoded);
+        batch.number(RecordId(1));
+        let shard = opened(Signal::Logs, batch.records.clone());
+        let mut list = RecordList::default();
+        list.extend([11, 501, 901].into_iter().map(RecordId));
+        let target = Target::List(list);
+        let tombstones = Tombstones::new(vec![Tombstone {
+            number: 1,
+            tenant: Tenant::default(),
+            target,
+            before: RecordId(1_001),
+        }]);
+
+        let all = tombstones.rows_of_shard(&shard).unwrap();
+        assert_eq!(Vec::from_iter(all.rows()), [10, 500, 900]);
+        let some = tombstones.rows_among(&shard, &RowRanges::of(498..503)).unwrap();
+        assert_eq!(Vec::from_iter(some.rows()), [500]);
+    }
 }

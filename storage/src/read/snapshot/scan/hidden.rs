@@ -55,7 +55,7 @@ impl HiddenRows {
         if rows.is_empty() || self.is_empty() {
             return Ok(rows);
         }
-        let rows = rows.without(&self.tombstones.rows_of_shard(shard)?);
+        let rows = rows.without(&self.tombstones.rows_among(shard, &rows)?);
         let Some(filter) = self.filter.as_ref().map(RecordFilter::predicate) else {
             return Ok(rows);
         };
