@@ -46,6 +46,8 @@ const REPEATS_MAX: f64 = 2.0;
 #[test]
 #[ignore = "needs soak"]
 fn logs_can_be_measured_with_correct_results() {
+    // Without a match, a search that finds nothing would pass.
+    assert_eq!((0..RECORDS as u64).filter(|it| workload::bodies::is_rare(*it)).count(), 1);
     measures_correctly(Signal::Logs, "rare word");
 }
 
