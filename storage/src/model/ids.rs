@@ -100,10 +100,11 @@ impl SpanId {
 }
 
 macro_rules! shown_as_hex {
-    ($($id:ty),*) => {$(
+    ($($id:ty: $number:ty),*) => {$(
         impl fmt::Display for $id {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+                let number = <$number>::from_be_bytes(self.0);
+                write!(f, "{:01$x}", number, 2 * self.0.len())
             }
         }
         impl fmt::Debug for $id {
@@ -113,7 +114,7 @@ macro_rules! shown_as_hex {
         }
     )*};
 }
-shown_as_hex!(TraceId, SpanId);
+shown_as_hex!(TraceId: u128, SpanId: u64);
 
 /// The form in which a trace or request id is compared.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
