@@ -1,10 +1,12 @@
 //! Settles which envelopes the lines of a body have, and takes them off.
 
+use std::collections::HashMap;
+
 use super::entry::Entry;
 use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign, syslog};
 use super::evidence::Evidence;
 use super::head;
-use crate::timestamps::TimestampParser;
+use crate::timestamps::{LocalClock, TimestampParser};
 
 /// As many envelopes are taken off one by one.
 const ENVELOPES_MAX: usize = 3;
@@ -15,6 +17,9 @@ const SAMPLE_LINES_MAX: usize = 256;
 pub(super) const SOURCE_HASHER: ahash::RandomState = ahash::RandomState::with_seeds(1, 2, 3, 4);
 /// The key of the source of lines without an envelope.
 pub(super) const BARE_SOURCE: u64 = 0;
+
+/// The clock of each host that sends syslog. A relay mixes the messages of several zones.
+pub(super) type HostClocks<'t> = HashMap<&'t str, LocalClock, ahash::RandomState>;
 
 /// All envelopes of a line, as one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -90,6 +95,7 @@ pub(super) fn open<'t>(
 pub(super) fn open_syslog<'t>(
     message: &'t str,
     entry: &mut Entry<'t>,
+    clocks: &mut HostClocks<'t>,
     times: &TimestampParser<'_>,
 ) -> Opened {
     let is_syslog = |it: &Envelope<'_>| it.name.starts_with("syslog") && it.sign >= Sign::Likely;
@@ -103,7 +109,8 @@ pub(super) fn open_syslog<'t>(
     opened.source = SOURCE_HASHER.hash_one((opened.source, &header.service));
     opened.of_records = true;
     // A message is sent when it is written, so its arrival tells the zone that RFC 3164 lacks.
-    times.within(Some(times.arrival()), || offer(header, entry, times));
+    let host = if header.host.is_empty() { header.source } else { header.host };
+    times.sent_at_once(clocks.entry(host).or_default(), || offer(header, entry, times));
     entry.grounds.yield_to_line(false);
     opened
 }

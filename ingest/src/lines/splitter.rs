@@ -17,7 +17,7 @@ use super::input::{Framing, Input};
 use super::join::{self, Tail};
 use super::json::{NO_OBJECT, Object, object};
 use super::kind::Kind;
-use super::opening::{self, BARE_SOURCE, EnvelopeVotes, Opened};
+use super::opening::{self, BARE_SOURCE, EnvelopeVotes, HostClocks, Opened};
 use super::piece::{Content, Line, Lines, Piece};
 use super::{document, head, journal, parts};
 use crate::decode::{DecodeBudget, DecodeError};
@@ -60,6 +60,7 @@ pub(super) struct Splitter<'t> {
     cut: HashMap<u64, (OpenLine<'t>, Option<UnixNanos>), ahash::RandomState>,
     /// The source of the last line with an envelope, if each record there has one.
     last_source: Option<u64>,
+    clocks: HostClocks<'t>,
     pub(super) pieces: Vec<Piece<'t>>,
 }
 
@@ -93,6 +94,7 @@ impl<'t> Splitter<'t> {
             envelopes: OnceCell::new(),
             cut: HashMap::default(),
             last_source: None,
+            clocks: HashMap::default(),
             pieces: Vec::new(),
         }
     }
@@ -326,7 +328,7 @@ impl<'t> Splitter<'t> {
         let mut entry = self.entry(line);
         let is_syslog = message.kind == Kind::Syslog;
         let mut opened = match is_syslog {
-            true => opening::open_syslog(text, &mut entry, self.times),
+            true => opening::open_syslog(text, &mut entry, &mut self.clocks, self.times),
             false => opening::open(text, accepts, &mut entry, self.times),
         };
         if opened.inner > 0 {

@@ -144,6 +144,9 @@ fn a_syslog_sender_may_be_east_or_west_of_utc_or_late() {
         ("Dec 18 16:00:01", 1),
         ("Dec 18 20:29:58", -2),
         ("Dec 19 05:30:01", 1),
+        ("Dec 19 01:00:05", 5),
+        ("Dec 19 05:49:00", 240),
+        ("Dec 19 00:48:00", -720),
         ("Dec 18 23:45:00", -900),
         ("Dec 18 22:59:00", -3_660),
     ] {
@@ -152,6 +155,29 @@ fn a_syslog_sender_may_be_east_or_west_of_utc_or_late() {
         let seconds = logs[0].common.time.since(ARRIVAL) / 1_000_000_000;
         assert_eq!(seconds, seconds_after_arrival, "{written}");
     }
+}
+
+#[test]
+fn the_hosts_of_a_relay_do_not_change_the_times_of_each_other() {
+    let seconds = |messages: &[&str]| {
+        let messages = Vec::from_iter(messages.iter().map(|it| it.as_bytes()));
+        let (logs, _) = of_messages("syslog", &messages);
+        Vec::from_iter(logs.iter().map(|log| log.common.time.since(ARRIVAL) / 1_000_000_000))
+    };
+    let hosts = [
+        ("<14>Dec 18 18:59:59 new-york shop[9]: up", -1),
+        ("<14>Dec 18 18:58:00 late shop[9]: up", -18_120),
+        ("<14>Dec 18 15:59:58 seattle link is up", -2),
+        ("<14>Dec 19 09:00:20 tokyo shop[9]: up", 20),
+    ];
+    for (first, first_seconds) in hosts {
+        for (second, second_seconds) in hosts {
+            assert_eq!(seconds(&[first, second]), [first_seconds, second_seconds]);
+        }
+    }
+    // The queue of a host reaches over a whole hour.
+    let queue = ["<14>Dec 18 22:59:00 late shop: a", "<14>Dec 18 23:00:00 late cart: b"];
+    assert_eq!(seconds(&queue), [-3_660, -3_600]);
 }
 
 #[test]

@@ -9,6 +9,7 @@
 use needle_storage::model::UnixNanos;
 
 use super::TimestampParser;
+use super::partial::CLOCKS_NS;
 
 const SECOND_NS: i64 = 1_000_000_000;
 const QUARTER_NS: i64 = 900 * SECOND_NS;
@@ -22,12 +23,12 @@ const DELAY_NS_MAX: i64 = 300 * SECOND_NS;
 /// The offsets of zones reach from -12 to +14 hours.
 const WEST_QUARTERS_MAX: i64 = 12 * 4;
 const EAST_QUARTERS_MAX: i64 = 14 * 4;
-/// The only offsets west of UTC that are no whole hours: Newfoundland and the Marquesas.
-const WEST_ODD_QUARTERS: [i64; 3] = [-10, -14, -38];
+/// The offsets that are no whole hours, from the Marquesas to the Chatham Islands (tzdata 2025).
+const ODD_QUARTERS: [i64; 13] = [-38, -14, -10, 14, 18, 22, 23, 26, 35, 38, 42, 51, 55];
 
-/// How the times of a request relate to their envelopes.
+/// How the times of a request, or of a host, relate to their envelopes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct LocalClock {
+pub(crate) struct LocalClock {
     /// The last difference that was a zone's, in quarters of an hour.
     quarters: i64,
     /// The times that fitted their envelope, less those that did not.
@@ -52,6 +53,14 @@ impl TimestampParser<'_> {
         self.envelope.get().filter(|envelope| *envelope != self.arrival)
     }
 
+    /// Reads a time that a host wrote when it sent the message, so the arrival is its envelope.
+    /// `clock` is what the other messages of that host have shown.
+    pub(crate) fn sent_at_once(&self, clock: &mut LocalClock, read: impl FnOnce()) {
+        let of_request = self.seen.local_clock.replace(*clock);
+        self.within(Some(self.arrival), read);
+        *clock = self.seen.local_clock.replace(of_request);
+    }
+
     /// The true instant of a time that was read in an assumed zone, if its envelope shows it.
     /// `offset_seconds` is that zone's, if the time names one.
     pub(super) fn local_time(
@@ -60,25 +69,27 @@ impl TimestampParser<'_> {
         offset_seconds: Option<i32>,
     ) -> Option<UnixNanos> {
         let (quarters, delay) = difference(time, self.envelope.get()?);
-        let seen = self.stamped().map_or(&self.seen.sender_clock, |_| &self.seen.local_clock);
-        let clock = seen.get();
+        let clock = self.seen.local_clock.get();
         let is_late = delay > PROMPT_NS_MAX || clock.fits < 0;
         let is_known = quarters == 0 || quarters == clock.quarters;
         let offset =
             || quarters + i64::from(offset_seconds.unwrap_or_else(|| self.offset_at(time))) / 900;
+        let is_zone = |offset: i64| offset % 4 == 0 || ODD_QUARTERS.contains(&offset);
         let is_west = || {
             let offset = offset();
-            offset >= -WEST_QUARTERS_MAX
-                && (offset > 0 || offset % 4 == 0 || WEST_ODD_QUARTERS.contains(&offset))
+            offset >= -WEST_QUARTERS_MAX && (offset > 0 || is_zone(offset))
         };
-        let fits = (-EARLY_NS_MAX..=DELAY_NS_MAX).contains(&delay)
+        // The arrival is from the clock of another machine.
+        let may_be_fast = self.stamped().is_none() && quarters > 0 && is_zone(offset());
+        let early_max = if may_be_fast { CLOCKS_NS } else { EARLY_NS_MAX };
+        let fits = (-early_max..=DELAY_NS_MAX).contains(&delay)
             && match quarters {
                 _ if is_known => true,
                 // No delay puts a line ahead of its envelope.
                 1.. => offset() <= EAST_QUARTERS_MAX,
                 _ => !is_late && is_west(),
             };
-        seen.set(LocalClock {
+        self.seen.local_clock.set(LocalClock {
             quarters: if fits && quarters != 0 { quarters } else { clock.quarters },
             fits: clock.fits + if fits { 1 } else { -1 },
         });

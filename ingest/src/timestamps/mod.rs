@@ -30,7 +30,7 @@ use needle_storage::RawRequest;
 use needle_storage::model::UnixNanos;
 use regex::Regex;
 
-use self::local_time::LocalClock;
+pub(crate) use self::local_time::LocalClock;
 use self::partial::{Arrangement, Order, Step};
 use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
@@ -84,8 +84,6 @@ struct Seen {
     /// Whether most times of the lines have `AM` or `PM`.
     has_halves: OnceCell<bool>,
     local_clock: Cell<LocalClock>,
-    /// The same for the headers of syslog messages, whose envelope is their arrival.
-    sender_clock: Cell<LocalClock>,
     /// Both readings of the last time that had two.
     fold: Cell<Option<Fold>>,
     /// The last time that was placed in an hour that comes twice.

@@ -16,7 +16,7 @@ const DAY_NS: i64 = 24 * HOUR_NS;
 /// lie ahead by it.
 const ZONES_NS: i64 = 14 * HOUR_NS + HOUR_NS / 12;
 /// What a sender's clock may be ahead of ours.
-const CLOCKS_NS: i64 = HOUR_NS / 12;
+pub(super) const CLOCKS_NS: i64 = HOUR_NS / 12;
 
 /// How far east of the assumed zone a time was written that would lie after `end`. The offsets of
 /// zones are multiples of a quarter of an hour.
