@@ -73,6 +73,7 @@ pub(crate) struct OutputArguments<F: ValueEnum + Send + Sync + 'static = Format>
     pub(crate) color: Color,
     /// Time zone of printed times: utc, local, Europe/Berlin, +01:00.
     #[arg(short = 'Z', long, default_value = "local", value_name = "ZONE", value_parser = parse_zone)]
+    #[arg(allow_hyphen_values = true)]
     pub(crate) timezone: TimeZone,
     /// Allow `-o raw` on a terminal; control characters in the data take effect.
     #[arg(long)]

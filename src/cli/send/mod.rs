@@ -83,7 +83,7 @@ pub(crate) struct SendCommand {
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
     /// Time zone of log lines that name none: local, Europe/Berlin, +01:00 [default: UTC].
-    #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
+    #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
     timezone: Option<String>,
     /// Show what the files hold and how it would be stored; send nothing
     #[arg(long)]
