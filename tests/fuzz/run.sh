@@ -5,16 +5,18 @@
 set -eu
 cd "$(dirname "$0")/../.."
 cargo="${CARGO:-cargo}"
+profile="${PROFILE:-release}"
 
 # Only our crates are built again, with coverage counters and overflow checks.
-set -- build --release --example guided --workspace --features needle-fuzz/guided
+set -- build --profile "$profile" --example guided --workspace --features needle-fuzz/guided
 for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web \
     needle-fuzz; do
-    set -- "$@" --config "profile.release.package.$package.overflow-checks=true"
+    set -- "$@" --config "profile.$profile.package.$package.overflow-checks=true"
 done
 RUSTC_WORKSPACE_WRAPPER="$PWD/tests/fuzz/instrument.sh" $cargo "$@"
 folder=$(realpath "${CARGO_TARGET_DIR:-target}")
-guided="$folder/release/examples/guided"
+guided="$folder/$profile/examples/guided"
+[ "$profile" != dev ] || guided="$folder/debug/examples/guided"
 INPUT=${INPUT:+$(realpath "$INPUT")}
 cd tests/fuzz
 
