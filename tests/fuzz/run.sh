@@ -9,6 +9,8 @@ profile="${PROFILE:-release}"
 
 # Only our crates are built again, with coverage counters and overflow checks.
 set -- build --profile "$profile" --example guided --workspace --features needle-fuzz/guided
+# Each comparison of the program calls libFuzzer.
+set -- "$@" --config "profile.$profile.package.libfuzzer-sys.opt-level=3"
 for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web \
     needle-fuzz; do
     set -- "$@" --config "profile.$profile.package.$package.overflow-checks=true"
