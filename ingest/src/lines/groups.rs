@@ -30,6 +30,13 @@ pub(super) fn begins_with_logger_and_ids(text: &str) -> bool {
     })
 }
 
+/// Whether a text begins with [`pairs`] that have an id. Only the lines of requests may have them.
+pub(super) fn begins_with_named_ids(text: &str) -> bool {
+    let group = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    let pairs = group.and_then(|(group, _)| pairs(group));
+    pairs.is_some_and(|mut pairs| pairs.any(|(_, value)| is_ids(value)))
+}
+
 /// `[trace_id=4bf9 span_id=00f0 resource.service.name=shop]`, as OpenTelemetry's Python package
 /// writes it.
 pub(super) fn pairs(group: &str) -> Option<impl Iterator<Item = (&str, &str)>> {

@@ -618,3 +618,19 @@ fn a_stack_trace_names_its_exception() {
         assert_eq!(Vec::from_iter(found.iter().map(Option::as_deref)), expected, "{lines}");
     }
 }
+
+#[test]
+fn pairs_with_an_id_are_fields_also_if_most_lines_lack_them() {
+    let plain = "2026-12-01 10:00:00,000 INFO cache is warm\n".repeat(5);
+    for pairs in [
+        "[dd.env=prod dd.trace_id=5767322752561207666]",
+        "[trace_id=4bf92f3577b34da6a3ce929d0e0e4736 resource.service.name=shop]",
+    ] {
+        let line = format!("2026-12-01 10:00:01,000 INFO {pairs} order is paid");
+        let alone = one(&line);
+        let last = logs(&format!("{plain}{line}")).remove(5);
+        assert_eq!(text(&last), "order is paid");
+        assert_eq!(shown(&last), shown(&alone));
+        assert_eq!(last.common.attributes, alone.common.attributes);
+    }
+}
