@@ -30,11 +30,16 @@ pub(super) fn begins_with_logger_and_ids(text: &str) -> bool {
     })
 }
 
-/// Whether a text begins with [`pairs`] that have an id. Only the lines of requests may have them.
-pub(super) fn begins_with_named_ids(text: &str) -> bool {
-    let group = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
-    let pairs = group.and_then(|(group, _)| pairs(group));
-    pairs.is_some_and(|mut pairs| pairs.any(|(_, value)| is_ids(value)))
+/// Whether one of the brackets at the start of a text has [`pairs`]. A logger may write them only
+/// in the lines of requests.
+pub(super) fn begins_with_pairs(mut text: &str) -> bool {
+    while let Some((group, rest)) = text.strip_prefix('[').and_then(|it| it.split_once(']')) {
+        if pairs(group).is_some() {
+            return true;
+        }
+        text = rest.trim_start_matches(' ');
+    }
+    false
 }
 
 /// `[trace_id=4bf9 span_id=00f0 resource.service.name=shop]`, as OpenTelemetry's Python package

@@ -166,7 +166,7 @@ impl<'t> Scanner<'t, '_> {
             // `INFO[0012]`
             && !(self.at == self.head.end && self.byte(0) == b'[')
             && !groups::begins_with_logger_and_ids(self.rest())
-            && !groups::begins_with_named_ids(self.rest())
+            && !groups::begins_with_pairs(self.rest())
     }
 
     /// Brackets with ids, which only the lines of requests have.

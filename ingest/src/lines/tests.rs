@@ -620,11 +620,13 @@ fn a_stack_trace_names_its_exception() {
 }
 
 #[test]
-fn pairs_with_an_id_are_fields_also_if_most_lines_lack_them() {
+fn pairs_in_brackets_are_fields_also_if_most_lines_lack_them() {
     let plain = "2026-12-01 10:00:00,000 INFO cache is warm\n".repeat(5);
     for pairs in [
         "[dd.env=prod dd.trace_id=5767322752561207666]",
         "[trace_id=4bf92f3577b34da6a3ce929d0e0e4736 resource.service.name=shop]",
+        "[main] [trace_id=0 span_id=0 resource.service.name=shop]",
+        "[request_id=req-7f3a9c1e] [user=bob]",
     ] {
         let line = format!("2026-12-01 10:00:01,000 INFO {pairs} order is paid");
         let alone = one(&line);
