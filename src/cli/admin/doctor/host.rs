@@ -193,7 +193,10 @@ pub(super) fn memory(settings: &Settings) -> Option<CheckResult> {
         Some(warning) => CheckResult::new("memory", CheckStatus::Warning, warning, fix),
         None => {
             let (needed, limit_mib) = (settings.memory_bytes() >> 20, limit.bytes >> 20);
-            let found = format!("uses at most {needed} of {limit_mib} MiB ({})", limit.origin);
+            let found = format!(
+                "buffers and caches take up to {needed} of {limit_mib} MiB ({})",
+                limit.origin
+            );
             CheckResult::good("memory", found)
         }
     })

@@ -146,8 +146,8 @@ pub(super) fn findings(
             }
             Err(error) => {
                 let fix = format!(
-                    "check that --{listener} is the address that the server prints, and read the \
-                        server's log"
+                    "if the server has tokens, give an admin token with --token; check that \
+                        --{listener} is the address that the server prints, and read its log"
                 );
                 findings.push(CheckResult::new(
                     check,
