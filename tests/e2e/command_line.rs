@@ -284,6 +284,7 @@ fn send_uses_the_given_time_zone() {
     for (zone, time) in [
         ("Europe/Berlin", "2024-07-03T02:05:06.000000000Z"),
         ("+5", "2024-07-02T23:05:06.000000000Z"),
+        ("-03:30", "2024-07-03T07:35:06.000000000Z"),
     ] {
         assert_eq!(code(&send(zone)), 0);
         let times: Vec<_> = server
