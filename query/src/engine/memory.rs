@@ -1,5 +1,6 @@
 //! Counts the memory of one query against its grant, and keeps that of its answer until it is sent.
 
+use std::convert::identity;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -71,7 +72,8 @@ impl QueryMemory {
     pub(super) fn hold(&self, kind: Held, bytes: usize) -> bool {
         let mut state = self.state.lock();
         let more = bytes.saturating_sub(state.held[kind as usize]);
-        let is_granted = self.grow(&mut state, more);
+        let grant_for = if matches!(kind, Held::Work) { with_margin } else { identity };
+        let is_granted = self.grow(&mut state, more, grant_for);
         match is_granted {
             true => state.held[kind as usize] += more,
             false => self.is_refused.store(true, Ordering::Relaxed),
@@ -84,10 +86,17 @@ impl QueryMemory {
         let state = self.state.lock();
         let others = state.used - state.held[kind as usize];
         drop(state);
-        // Work comes first, and leaves room for the rest.
+        // Work comes first, and leaves room for the rest. With their margins, two such queries run
+        // at once, or one beside long work.
         let bytes_max =
-            if matches!(kind, Held::Work) { self.bytes_max() / 2 } else { self.bytes_max() };
+            if matches!(kind, Held::Work) { self.bytes_max() / 3 } else { self.bytes_max() };
         self.hold(kind, bytes.min(bytes_max.saturating_sub(others)))
+    }
+
+    /// Holds the estimate of work that takes many seconds. Under a small memory limit its grant is
+    /// over half of the tenant's memory, so a second one waits and leaves the rest to others.
+    pub(super) fn hold_long_work(&self, bytes: usize) -> bool {
+        self.hold(Held::Work, bytes.min(self.bytes_max() / 2))
     }
 
     pub(super) fn is_refused(&self) -> bool {
@@ -104,9 +113,7 @@ impl QueryMemory {
                 true if self.is_refused() => RunEnd::TooLarge,
                 true => RunEnd::Done(None),
                 // Each grant is at least twice the last, so a query begins again only a few times.
-                false => {
-                    RunEnd::Lacks((state.lacked + state.lacked / 8).max(2 * state.first_bytes))
-                }
+                false => RunEnd::Lacks(with_margin(state.lacked).max(2 * state.first_bytes)),
             };
         }
         let answer_bytes = state.used - state.held[Held::Work as usize];
@@ -116,13 +123,13 @@ impl QueryMemory {
         RunEnd::Done(grant.filter(|grant| grant.bytes() > 0))
     }
 
-    fn grow(&self, state: &mut State, bytes: usize) -> bool {
+    fn grow(&self, state: &mut State, bytes: usize, grant_for: fn(usize) -> usize) -> bool {
         let needed = state.used.saturating_add(bytes).saturating_sub(self.place_bytes);
         let is_granted = state.grant.as_mut().is_none_or(|grant| {
+            let wanted =
+                || grant_for(needed).next_multiple_of(STEP_BYTES).min(self.grant_bytes_max);
             needed <= grant.bytes()
-                || (needed <= self.grant_bytes_max
-                    && grant
-                        .try_grow_to(needed.next_multiple_of(STEP_BYTES).min(self.grant_bytes_max)))
+                || (needed <= self.grant_bytes_max && grant.try_grow_to(wanted()))
         });
         match is_granted {
             true => state.used += bytes,
@@ -132,9 +139,15 @@ impl QueryMemory {
     }
 }
 
+/// The grant for a need of so many bytes, with room for an answer. A query whose answer gets no
+/// memory would have to repeat its work.
+fn with_margin(bytes: usize) -> usize {
+    bytes + bytes / 8
+}
+
 impl MemoryAccount for QueryMemory {
     fn try_grow(&self, bytes: usize) -> bool {
-        self.grow(&mut self.state.lock(), bytes)
+        self.grow(&mut self.state.lock(), bytes, identity)
     }
 
     fn shrink(&self, bytes: usize) {

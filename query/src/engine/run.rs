@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use needle_storage::model::{Tenant, UnixNanos};
-use needle_storage::{ReadError, Snapshot, StoreSettings};
+use needle_storage::{ReadError, StoreSettings};
 
 use super::budget::Grant;
 use super::context::QueryContext;
@@ -29,17 +29,17 @@ pub(super) fn budget_bytes(settings: &QuerySettings, storage: &StoreSettings) ->
     usize::try_from(quarter).unwrap_or(usize::MAX / 4).max(plan).max(page)
 }
 
-/// The memory that a query of some kind needs for its work, beside its plans and pages. The figures
-/// are the peaks of `make bench-causes` and `make bench-pages` less the idle server.
-fn work_bytes(kind: &str, snapshot: &Snapshot) -> usize {
-    let (record_bytes, bytes_max) = match kind {
-        "why" => (1_024, 128 << 20),
-        "graph" | "time_spent" => (128, 96 << 20),
+/// Holds the memory that a query of some kind needs for its work, beside its plans and pages. The
+/// figures are the peaks of `make bench-causes` and `make bench-pages` less the idle server.
+fn hold_work(memory: &QueryMemory, kind: &str, records: u64) -> bool {
+    let bytes = |of_record, max| (records as usize).saturating_mul(of_record).min(max);
+    match kind {
+        "why" => memory.hold_long_work(bytes(1_024, 128 << 20)),
+        "graph" | "time_spent" => memory.hold_about(Held::Work, bytes(128, 96 << 20)),
         "services" | "compare" | "patterns" | "histogram" | "latency" | "errors" | "journeys"
-        | "field_values" | "usage" => (16, 48 << 20),
-        _ => return 0,
-    };
-    (snapshot.shard_rows() as usize).saturating_mul(record_bytes).min(bytes_max)
+        | "field_values" | "usage" => memory.hold_about(Held::Work, bytes(16, 48 << 20)),
+        _ => true,
+    }
 }
 
 impl QueryEngine {
@@ -137,7 +137,7 @@ impl<T, Q: Fn(QueryContext) -> Result<T, QueryError>> Run<Q> {
             of_pages.upgrade().is_none_or(|it| it.hold_about(Held::Answer, bytes * PAGE_COPIES))
         };
         let snapshot = engine.records_of(tenant).latest().with_page_memory(Arc::new(reserve));
-        let answer = match memory.hold_about(Held::Work, work_bytes(kind, &snapshot)) {
+        let answer = match hold_work(&memory, kind, snapshot.shard_rows()) {
             true => {
                 let executor = engine.executor.charging(memory.clone());
                 let offsets = engine.offset_cache.clone();
@@ -195,5 +195,60 @@ struct CancelOnDrop(Arc<AtomicBool>);
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+    use crate::engine::budget::{Budget, BudgetGauges};
+
+    /// Waits until a query on a large store holds the memory for its work.
+    async fn begin(budget: &Arc<Budget>, kind: &str) -> Arc<QueryMemory> {
+        let ticket = budget.ticket();
+        let mut bytes = 0;
+        loop {
+            let grant = budget.admit(ticket, &Tenant::default(), bytes).await;
+            let memory = QueryMemory::new(budget, grant);
+            if hold_work(&memory, kind, 100_000_000) {
+                return memory;
+            }
+            let RunEnd::Lacks(lacked) = memory.end(false) else { panic!("{kind} is refused") };
+            bytes = lacked;
+        }
+    }
+
+    /// The budgets for memory limits of 256 MiB to 1 GiB.
+    fn small_budgets() -> [Arc<Budget>; 3] {
+        let places = QuerySettings::default().concurrent_queries_max;
+        [64, 128, 256].map(|mib| Budget::new(places, mib << 20, BudgetGauges::default()))
+    }
+
+    #[test]
+    fn pages_open_while_searches_for_causes_follow_each_other() {
+        for budget in small_budgets() {
+            let mut running = begin(&budget, "why").now_or_never().unwrap();
+            for kind in ["graph", "time_spent", "histogram", "errors"] {
+                let mut next = begin(&budget, "why").boxed();
+                assert!((&mut next).now_or_never().is_none());
+                assert!(begin(&budget, kind).now_or_never().is_some(), "{kind} waits");
+                drop(running);
+                running = next.now_or_never().unwrap();
+            }
+        }
+    }
+
+    #[test]
+    fn two_graphs_run_at_once_also_after_a_wait() {
+        for budget in small_budgets() {
+            let [first, _second] =
+                [(); 2].map(|()| begin(&budget, "graph").now_or_never().unwrap());
+            let mut third = begin(&budget, "graph").boxed();
+            assert!((&mut third).now_or_never().is_none());
+            drop(first);
+            assert!(third.now_or_never().is_some());
+        }
     }
 }
