@@ -12,6 +12,7 @@ use http::header::CONTENT_LENGTH;
 use http_body::Body;
 use http_body_util::BodyExt as _;
 
+use crate::body_buffer::BodyBuffer;
 use crate::error::IngestError;
 use crate::settings::IngestSettings;
 use crate::tenant_limits::ByteReservation;
@@ -44,24 +45,22 @@ where
         return Some(first).filter(|first| first.len() <= limit).ok_or(too_large);
     };
     // Chunks are copied as they arrive. Collecting them until the end would need twice the memory,
-    // and each chunk keeps the read buffer that it is a part of. The buffer grows with the data,
-    // not to the announced length, because a client may announce more than it sends.
+    // and each chunk keeps the read buffer that it is a part of. The reservation grows with the
+    // data, not to the announced length, because a client may announce more than it sends.
     let length_max = announced.map_or(limit, |bytes| bytes as usize);
-    let mut whole = Vec::from(first);
+    let mut whole = BodyBuffer::new(length_max, 0);
+    whole.reserve(first.len(), in_flight)?;
+    whole.bytes.extend_from_slice(&first);
+    drop(first);
     loop {
-        let total = whole.len() + chunk.len();
-        if total > limit {
+        if whole.bytes.len() + chunk.len() > limit {
             return Err(too_large);
         }
-        if whole.capacity() < total {
-            let grown = (2 * whole.capacity()).min(length_max).max(total);
-            in_flight.grow(grown)?;
-            whole.reserve_exact(grown - whole.len());
-        }
-        whole.extend_from_slice(&chunk);
+        whole.reserve(chunk.len(), in_flight)?;
+        whole.bytes.extend_from_slice(&chunk);
         chunk = match next(&mut body).await? {
             Some(chunk) => chunk,
-            None => return Ok(whole.into()),
+            None => return Ok(whole.finish()),
         };
     }
 }

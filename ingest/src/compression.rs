@@ -8,6 +8,7 @@ use flate2::{Decompress, FlushDecompress, Status};
 use http::header::CONTENT_ENCODING;
 use http::{HeaderMap, HeaderValue};
 
+use crate::body_buffer::BodyBuffer;
 use crate::error::IngestError;
 use crate::tenant_limits::ByteReservation;
 
@@ -114,15 +115,11 @@ fn read_all(
     in_flight: &mut ByteReservation,
 ) -> Result<Bytes, IngestError> {
     const CHUNK_BYTES: usize = 64 << 10;
-    let mut out = Vec::new();
+    let mut buffer = BodyBuffer::new(limit + CHUNK_BYTES + 1, compressed);
     loop {
+        buffer.reserve(CHUNK_BYTES, in_flight)?;
+        let out = &mut buffer.bytes;
         let begin = out.len();
-        // Growing by doubling would exceed the limit, and the reservation counts allocated bytes.
-        if out.capacity() < begin + CHUNK_BYTES {
-            let grown = (2 * out.capacity()).clamp(begin + CHUNK_BYTES, limit + CHUNK_BYTES + 1);
-            in_flight.grow(compressed + grown)?;
-            out.reserve_exact(grown - begin);
-        }
         out.resize(begin + CHUNK_BYTES, 0);
         let read = decoder
             .read(&mut out[begin..])
@@ -132,7 +129,7 @@ fn read_all(
             return Err(IngestError::TooLarge { limit, when: "when decompressed" });
         }
         if read == 0 {
-            return Ok(out.into());
+            return Ok(buffer.finish());
         }
     }
 }

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod body;
+mod body_buffer;
 mod colours;
 mod compression;
 mod cpu_pool;
