@@ -58,7 +58,7 @@ pub(crate) struct ServeCommand {
 
 /// Runs the server until a signal arrives.
 pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
-    crate::allocator::limit_arenas();
+    crate::allocator::restart_with_server_options();
     let mut settings = Settings::load(command.config.as_deref(), &command.flags)?;
     settings.storage.allow_shorter_retention = command.yes;
     telemetry::start(&settings.log)?;

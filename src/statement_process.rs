@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use needle_query::StatementProgram;
 
+use crate::allocator::STATEMENT_ENVIRONMENT;
 use crate::exit::ConfigError;
 
 /// The only argument of such a process. It is no command for users.
@@ -17,7 +18,7 @@ pub(crate) fn program() -> Result<StatementProgram, ConfigError> {
     let running = PathBuf::from("/proc/self/exe");
     let path = if running.exists() { Ok(running) } else { std::env::current_exe() };
     let path = path.map_err(|error| ConfigError(format!("cannot find this program: {error}")))?;
-    Ok(StatementProgram { path, argument: ARGUMENT })
+    Ok(StatementProgram { path, argument: ARGUMENT, environment: STATEMENT_ENVIRONMENT })
 }
 
 /// Runs the statement if a server has started this process.

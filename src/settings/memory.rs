@@ -4,8 +4,8 @@
 //! never more than their defaults, which need 2.2 GiB.
 
 use super::{Settings, effective, parse_size};
-use crate::allocator::MemoryLimit;
 use crate::exit::ConfigError;
+use crate::memory::limit::MemoryLimit;
 
 /// The memory of the program without records and queries: threads, catalog, open shards.
 const PROGRAM_BYTES: u64 = 64 << 20;

@@ -13,8 +13,8 @@ use needle_storage::{ClusterSettings, StoreSettings};
 use needle_web::WebSettings;
 use serde::{Deserialize, Serialize};
 
-use crate::allocator::MemoryLimit;
 use crate::exit::ConfigError;
+use crate::memory::limit::MemoryLimit;
 use crate::oidc::OidcSettings;
 use crate::server::{AllowedHosts, AllowedOrigins, ListenerExposure, ServerLimits, TlsFiles};
 use crate::tokens::AccessSettings;

@@ -142,12 +142,17 @@ fn systemd_is_notified_when_the_server_is_ready_and_when_it_stops() {
     assert_eq!(report(), "STOPPING=1");
 }
 
-/// With file capabilities, the loader removes the variable of the allocator (ld.so(8)).
+/// With `confirm_conf`, jemalloc prints each option that it sets (jemalloc(3), `opt.confirm_conf`).
 #[test]
-fn a_server_starts_even_if_its_allocator_cannot_be_configured() {
+fn the_allocator_has_the_options_of_a_server_and_then_those_of_the_operator() {
     let data = tempfile::tempdir().unwrap();
     let mut command = serve(&data);
-    command.env("NEEDLE_STARTED_AGAIN", "1").env_remove("MALLOC_ARENA_MAX");
+    command.env("MALLOC_CONF", "confirm_conf:true,dirty_decay_ms:7");
     let mut server = Server::started(Process::spawn(&mut command), data);
+    let stderr = server.process().stderr();
+    let decays = stderr.lines().filter_map(|line| line.split_once("value: dirty_decay_ms:"));
+    // The first is from before the restart.
+    assert_eq!(Vec::from_iter(decays.map(|(_, value)| value)), ["7", "1000", "7"], "{stderr}");
+    assert!(!stderr.contains("Invalid conf"), "{stderr}");
     assert_eq!(server.stop(), Some(0));
 }

@@ -47,6 +47,8 @@ pub struct StatementProgram {
     pub path: PathBuf,
     /// The only argument.
     pub argument: &'static str,
+    /// The name and the value of a variable for its allocator.
+    pub environment: (&'static str, &'static str),
 }
 
 impl Executor {

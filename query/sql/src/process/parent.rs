@@ -142,7 +142,7 @@ fn spawn(program: &StatementProgram) -> io::Result<(Child, UnixStream)> {
     let child = Command::new(&program.path)
         .arg0("needle")
         .arg(program.argument)
-        .env("RUST_BACKTRACE", "0")
+        .envs([("RUST_BACKTRACE", "0"), program.environment])
         .stdin(OwnedFd::from(other))
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
