@@ -6,6 +6,9 @@ use std::ops::Range;
 
 /// The columns of the table of a run.
 const PERIODS: u64 = 12;
+/// A quarter needs so many values for a comparison by p90. Among the 30 of a page, p90 is the
+/// fourth slowest, and depends on how many of them happen to run beside a merge.
+const P90_VALUES_MIN: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Measure {
@@ -48,9 +51,13 @@ impl Series {
         self.0.entry(measure).or_default().push((second, value));
     }
 
-    fn percentile(&self, measure: Measure, seconds: Range<u64>, percent: usize) -> Option<f64> {
+    fn values(&self, measure: Measure, seconds: &Range<u64>) -> Vec<f64> {
         let within = self.0[&measure].iter().filter(|(second, _)| seconds.contains(second));
-        let mut values = Vec::from_iter(within.map(|(_, value)| *value));
+        within.map(|(_, value)| *value).collect()
+    }
+
+    fn percentile(&self, measure: Measure, seconds: &Range<u64>, percent: usize) -> Option<f64> {
+        let mut values = self.values(measure, seconds);
         let rank = values.len().checked_sub(1)? * percent / 100;
         Some(*values.select_nth_unstable_by(rank, f64::total_cmp).1)
     }
@@ -58,9 +65,13 @@ impl Series {
     /// Names the measures that grow from the third quarter of a run to the fourth.
     pub(crate) fn growing(&self, seconds: u64) -> Vec<String> {
         let mut growing = Vec::new();
+        let quarters = last_quarters(seconds);
         for (measure, percent) in self.0.keys().flat_map(|it| [(*it, 50), (*it, 90)]) {
-            let third = self.percentile(measure, seconds / 2..seconds * 3 / 4, percent);
-            let fourth = self.percentile(measure, seconds * 3 / 4..seconds, percent);
+            if percent == 90 && self.values(measure, &quarters[0]).len() < P90_VALUES_MIN {
+                continue;
+            }
+            let third = self.percentile(measure, &quarters[0], percent);
+            let fourth = self.percentile(measure, &quarters[1], percent);
             let problem = match third.zip(fourth) {
                 Some((third, fourth)) if fourth <= measure.limit_after(third) => continue,
                 Some((third, fourth)) => format!("grows from {third:.0} to {fourth:.0}"),
@@ -71,22 +82,30 @@ impl Series {
         growing
     }
 
-    /// Lists the median of each measure in each period, and its p99 and maximum in the second half.
+    /// Lists the median of each measure in each period, its p50 and p90 in the last two quarters,
+    /// and its p99 and maximum in the second half.
     pub(crate) fn table(&self, seconds: u64) -> String {
         let periods = (0..PERIODS).map(|at| seconds * at / PERIODS..seconds * (at + 1) / PERIODS);
         let mut table = format!("{:24}", "median until second");
         periods.clone().for_each(|period| write!(table, "{:7}", period.end).unwrap());
-        table += "    p99    max";
+        table += " p50/Q3 p50/Q4 p90/Q3 p90/Q4    p99    max";
         for measure in self.0.keys() {
             write!(table, "\n{:24}", measure.label()).unwrap();
             let highest = [99, 100].map(|percent| (seconds / 2..seconds, percent));
-            for (period, percent) in periods.clone().map(|it| (it, 50)).chain(highest) {
-                let value = self.percentile(*measure, period, percent);
+            let compared = [50, 90].map(|percent| last_quarters(seconds).map(|it| (it, percent)));
+            let medians = periods.clone().map(|it| (it, 50));
+            for (period, percent) in medians.chain(compared.concat()).chain(highest) {
+                let value = self.percentile(*measure, &period, percent);
                 write!(table, "{:7.0}", value.unwrap_or(f64::NAN)).unwrap();
             }
         }
         table
     }
+}
+
+/// The third and the fourth quarter of a run.
+fn last_quarters(seconds: u64) -> [Range<u64>; 2] {
+    [seconds / 2..seconds * 3 / 4, seconds * 3 / 4..seconds]
 }
 
 #[cfg(test)]
@@ -108,5 +127,16 @@ mod tests {
                 "p90 of open files: grows from 330 to 375"
             ]
         );
+    }
+
+    #[test]
+    fn a_few_slow_pages_are_level_but_a_slower_page_is_not() {
+        let mut series = Series::default();
+        for second in (0..3_600).step_by(30) {
+            let millis_from = |start: u64| if second < start { 20.0 } else { 200.0 };
+            series.add(Measure::ResponseMs("graph"), second, millis_from(3_450));
+            series.add(Measure::ResponseMs("errors"), second, millis_from(2_700));
+        }
+        assert_eq!(series.growing(3_600), ["p50 of errors, ms: grows from 20 to 200"]);
     }
 }
