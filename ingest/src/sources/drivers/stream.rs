@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::pin::pin;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use futures::FutureExt as _;
 use needle_storage::AppendError;
 use needle_storage::model::Tenant;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::batch::{Answer, BATCH_BYTES, Batcher, Queue, Report};
+use crate::body_buffer::grow_capacity;
 use crate::decode::DecodeError;
 use crate::error::IngestError;
 use crate::service::Ingest;
@@ -120,6 +121,10 @@ async fn receive(
 struct Input {
     framing: Box<dyn Framing>,
     buffer: Vec<u8>,
+    /// The length up to which reads fill the buffer. Its capacity may be larger.
+    room: usize,
+    /// The room for the largest message.
+    room_max: usize,
     in_flight: ByteReservation,
     /// Streams wait for memory while they hold some. With this, one can always end its message.
     overdraft: Option<OwnedSemaphorePermit>,
@@ -133,6 +138,8 @@ impl Input {
         Input {
             framing: (batcher.stream().framing)(batcher.ingest.settings()),
             buffer: Vec::new(),
+            room: 0,
+            room_max: batcher.ingest.settings().request_bytes_max + BATCH_BYTES,
             in_flight: batcher.ingest.empty_reservation(&batcher.tenant),
             overdraft: None,
             is_first: true,
@@ -156,7 +163,7 @@ impl Input {
         }
         let mut read = self.wait(stream, closing).await;
         while matches!(read, Ok(1..)) && self.buffer.len() < limit && self.make_room().is_ok() {
-            read = stream.read_buf(&mut self.buffer).now_or_never()?;
+            read = stream.read_buf(&mut self.free_room()).now_or_never()?;
         }
         match read {
             Ok(1..) => None,
@@ -174,7 +181,8 @@ impl Input {
     ) -> io::Result<usize> {
         if self.closing_until.is_none() {
             let limit = if self.buffer.is_empty() { Duration::MAX } else { STALL_MAX };
-            let read = timeout(limit, stream.read_buf(&mut self.buffer));
+            let mut free_room = self.free_room();
+            let read = timeout(limit, stream.read_buf(&mut free_room));
             if let Some(read) = closing.run_until_cancelled(read).await {
                 return read?;
             }
@@ -186,26 +194,31 @@ impl Input {
         if now >= until {
             return Ok(0);
         }
-        timeout_at(now + CLOSING_PAUSE, stream.read_buf(&mut self.buffer)).await?
+        timeout_at(now + CLOSING_PAUSE, stream.read_buf(&mut self.free_room())).await?
+    }
+
+    fn free_room(&mut self) -> impl BufMut {
+        let free = self.room - self.buffer.len();
+        (&mut self.buffer).limit(free)
     }
 
     fn make_room(&mut self) -> Result<(), IngestError> {
         let length = self.buffer.len();
-        if length == self.buffer.capacity() {
-            let capacity = (length + length.min(BATCH_BYTES)).max(BUFFER_BYTES_MIN);
-            if capacity > BUFFER_BYTES_MIN && self.overdraft.is_none() {
+        if length == self.room {
+            let room = (length + length.min(BATCH_BYTES)).max(BUFFER_BYTES_MIN);
+            if room > BUFFER_BYTES_MIN && self.overdraft.is_none() {
                 // The batch is a second copy.
-                self.in_flight.grow_within_half(capacity + capacity.min(BATCH_BYTES))?;
+                self.in_flight.grow_within_half(room + room.min(BATCH_BYTES))?;
             }
-            self.buffer.reserve_exact(capacity - length);
+            grow_capacity(&mut self.buffer, room, self.room_max);
+            self.room = room;
         }
         Ok(())
     }
 
     /// Frees the bytes in flight of the messages that are stored.
     fn release(&mut self, has_stored: bool) {
-        let capacity = self.buffer.capacity();
-        let held = if capacity > BUFFER_BYTES_MIN { capacity } else { 0 };
+        let held = if self.room > BUFFER_BYTES_MIN { self.room } else { 0 };
         self.in_flight.shrink(held);
         if has_stored && self.overdraft.is_some() {
             // Without room for the rest, the next read waits for its turn.
@@ -248,6 +261,7 @@ impl Input {
             return (Queue::new(), invalid);
         }
         let rest = self.buffer[at..].to_vec();
+        self.room = rest.len();
         let taken = Bytes::from(std::mem::replace(&mut self.buffer, rest));
         (ranges.into_iter().map(|range| (sender, taken.slice(range))).collect(), invalid)
     }
