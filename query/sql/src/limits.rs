@@ -17,9 +17,10 @@ pub(crate) const SQL_BRACKETS_MAX: usize = 200;
 pub(crate) const SQL_RELATIONS_MAX: usize = 500;
 /// The stack on which a statement is parsed, planned and run. Unused pages cost nothing.
 pub(crate) const SQL_STACK_BYTES: usize = 128 << 20;
-/// The memory of the process of a statement at its first attempt, and of the program in it.
+/// The memory of the process of a statement at its first attempt.
 pub(crate) const PROCESS_FIRST_BYTES: usize = 24 << 20;
-pub(crate) const PROCESS_BASE_BYTES: usize = 8 << 20;
+/// What the program in it maps. Half of that is tables of jemalloc, which stay almost unused.
+pub(crate) const PROCESS_BASE_BYTES: usize = 16 << 20;
 /// The memory that the server counts for each table that it reads for such a process.
 pub(crate) const SCAN_BYTES: usize = 8 << 20;
 /// Depth of the expressions that other nodes compute. Their threads have the usual stack.
