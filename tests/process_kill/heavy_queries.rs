@@ -47,6 +47,9 @@ const USES: [&str; 5] = [
     "SELECT array_agg(v) FROM t",
     "SELECT v, count(*) FROM t GROUP BY 1 LIMIT 10",
 ];
+/// One client begins with this statement and a long timeout. Under this load, all others may time
+/// out before they have reached the limit of their memory.
+const TOO_LARGE: &str = "SELECT length(repeat(body, 100000)) FROM logs";
 const QUESTIONS: [&str; 8] = [
     "search?limit=100000",
     "search?limit=100000&q=paid",
@@ -89,6 +92,10 @@ impl Client {
         post(&format!("{}/api/v1/{path}", self.url), &headers, body.as_bytes())
     }
 
+    fn sql(&self, path: &str, statement: &str) -> Answer {
+        self.post(path, "application/json", &json!({"query": statement}).to_string())
+    }
+
     fn send(&self, first: u64, count: u64) -> u16 {
         self.post("logs", "application/x-ndjson", &lines(first, count)).status
     }
@@ -118,6 +125,10 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
     let sent = AtomicU64::new(RECORDS);
     let ask = |client: u64| {
         let mut random = Random::of(number("SEED"), client);
+        if client == SEARCHES {
+            let refusal = busy.sql("sql?timeout=110s", TOO_LARGE).expect(422);
+            assert!(refusal.to_string().contains("--memory-limit"), "{refusal}");
+        }
         while !is_done.load(Ordering::Relaxed) {
             // Each client begins with a large search, so that all of these run at once.
             let question =
@@ -127,7 +138,7 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
                 false => ("sql", statement(&mut random)),
             };
             let answer = match kind {
-                "sql" => busy.post("sql", "application/json", &json!({"query": asked}).to_string()),
+                "sql" => busy.sql("sql", &asked),
                 _ => busy.get(&asked),
             };
             let is_named = answer.status != 422 || answer.text().contains("--memory-limit");
@@ -154,9 +165,6 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
         statuses.lock(),
         server.memory_bytes_most() >> 20
     ));
-    assert!(
-        statuses.lock().contains_key(&("search", 200))
-            && statuses.lock().contains_key(&("sql", 422))
-    );
+    assert!(statuses.lock().contains_key(&("search", 200)));
     assert_eq!(busy.get("count").expect(200)["count"], sent.into_inner());
 }
