@@ -52,6 +52,11 @@ def parse_text(form: str, text: str) -> Json:
         return [{k: json.loads(v) if k == "data" else v for k, v in it} for it in events if it]
     if form == "metric-types":
         return dict(re.findall(r"(?m)^# TYPE (\S+) (\S+)", text))
+    if form == "metric-series":
+        metrics: dict[str, dict[str, str]] = {}
+        for name, labels, value in re.findall(r"(?m)^(\w+)(.*) (\S+)$", text):
+            metrics.setdefault(name, {})[labels] = value
+        return metrics
     if form == "samples":
         return dict(re.findall(r"(?m)^([^#].*) (\S+)$", text))
     if form == "lines":

@@ -9,7 +9,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 # The sections that each scenario runs, in order.
 SCENARIOS = {
-    "folder": "setup open state read clients merge state change",
+    "folder": "setup open state read clients merge state change update",
     "backup": "setup restore open state change",
     "cluster": "setup open state read merge state change",
     "fresh": "setup fill open state merge state read change written program",

@@ -64,6 +64,7 @@ class Driver:
         """Replaces each `${name}` with the value of its variable."""
         values = self.variables | {
             "folder": str(self.folder),
+            "binary": "\0\1\2\3" * 4,
             "kafka": f"127.0.0.1:{self.topic.server_address[1]}",
             "silent": f"127.0.0.1:{self.silent_port.getsockname()[1]}",
         }
@@ -162,12 +163,18 @@ class Driver:
             return {"body": dict(self.program.flags())}
         if verb == "columns":
             return {"body": self.columns(rest)}
+        if verb == "files":
+            return {"body": sorted(file.read_bytes().hex() for file in self.folder.glob(rest))}
         if verb == "consumed":
             return {"body": self.topic.is_read(DEADLINE_SECONDS) and self.has_no_lag()}
         if verb == "topic":
             self.topic.offer(body.splitlines())
         elif verb == "write":
             (self.folder / rest).write_bytes(body)
+        elif verb == "append":
+            for name in rest.split():
+                with (self.folder / name).open("ab") as file:
+                    file.write(body)
         elif verb == "let":
             name, _, value = rest.partition(" ")
             self.variables[name] = value
@@ -191,7 +198,8 @@ def form_of(arguments: list[str]) -> str:
     """Returns the form of the output that scripts can rely on, if the flags choose one."""
     if "-o" in arguments:
         name = arguments[arguments.index("-o") + 1]
-        return {"json": "jsonl", "otlp": "jsonl", "raw": "lines", "human": ""}.get(name, name)
+        forms = {"json": "jsonl", "otlp": "jsonl", "raw": "lines", "line": "lines", "human": ""}
+        return forms.get(name, name)
     if "--json" in arguments:
         return "jsonl"
     return "lines" if {"-c", "-l"} & set(arguments) else ""

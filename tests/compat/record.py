@@ -18,11 +18,11 @@ import catalog_server
 from cases import HERE, SCENARIOS
 from differences import Report
 from gaps import gaps_of
-from replay import Release, scratch_driver
+from replay import BACKUP_SOURCE, Release, scratch_driver
 from saved_files import machine_details, missing_formats
 
-# These files belong to a process or name a path, and hold no data.
-LOCAL_FILES = ["*lock", "*-shm", "backup-source"]
+# These files belong to a process, and hold no data.
+LOCAL_FILES = ["*lock", "*-shm"]
 
 
 def save(program: str, release: Release, is_cluster: bool) -> None:
@@ -35,6 +35,9 @@ def save(program: str, release: Release, is_cluster: bool) -> None:
         if is_cluster:
             dump = catalog_server.dump(driver.program.catalog)
             (release.folder / "catalog.sql").write_text(dump, encoding="utf-8")
+        else:
+            source = release.folder / BACKUP_SOURCE
+            source.write_text(source.read_text().replace(str(driver.folder), "${folder}"))
         variables = json.dumps(driver.variables, indent=2)
         (release.folder / f"{driver.kind}.json").write_text(variables + "\n")
 

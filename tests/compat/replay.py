@@ -25,8 +25,10 @@ from differences import Report, read_corrections
 from driver import Driver
 from program import Program
 
-# The saved folder that a scenario begins with.
-SAVED = {"folder": "data", "backup": "backup", "cluster": "store"}
+# The saved folders that a scenario begins with.
+SAVED = {"folder": ["data", "backup"], "backup": ["backup"], "cluster": ["store"]}
+# This file has the path of the data folder. A release saves it with the variable `${folder}`.
+BACKUP_SOURCE = "backup/_needle/backup-source"
 
 
 @dataclass
@@ -59,9 +61,11 @@ class Release:
 
     def replay(self, program: str, scenario: str) -> None:
         with scratch_driver(program, scenario == "cluster") as driver:
-            if name := SAVED.get(scenario):
+            for name in SAVED.get(scenario, []):
                 copy_private(self.folder / name, driver.folder / name)
                 driver.variables = json.loads((self.folder / f"{driver.kind}.json").read_bytes())
+            if (source := driver.folder / BACKUP_SOURCE).exists():
+                source.write_text(driver.expand(source.read_text()))
             if catalog := driver.program.catalog:
                 catalog_server.load(catalog, self.folder / "catalog.sql")
             self.play(driver, scenario, SCENARIOS[scenario])
@@ -70,7 +74,7 @@ class Release:
 @contextmanager
 def scratch_driver(program: str, is_cluster: bool) -> Iterator[Driver]:
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory())).resolve()
         catalog = stack.enter_context(catalog_server.empty_catalog()) if is_cluster else ""
         processes = stack.enter_context(closing(Program(program, folder, catalog)))
         yield stack.enter_context(closing(Driver(processes)))
