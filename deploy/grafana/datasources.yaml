@@ -12,9 +12,11 @@ datasources:
     jsonData:
       httpHeaderName1: Authorization
       derivedFields:
+        # Without anchors, the expression also matches amzn_trace_id. Remove them for a Grafana that
+        # compares names as text: before https://github.com/grafana/grafana/pull/96609 (late 2024).
         - name: Trace
           matcherType: label
-          matcherRegex: trace_id
+          matcherRegex: ^trace_id$$
           datasourceUid: needle-traces
           url: $${__value.raw}
         # The data source of Jaeger also passes an id that is not hexadecimal.
