@@ -285,7 +285,7 @@ impl<'t> InputReader<'_, '_, 't> {
     /// Lets no more lines join the record of a source.
     fn close(&mut self, source: usize) {
         if let Some(open) = self.open(source).and_then(|record| record.open.take()) {
-            self.request.rows.note_time(open.time);
+            self.request.rows.identity.note_time(open.time);
         }
     }
 

@@ -30,6 +30,7 @@ mod folding;
 mod forms;
 mod groups;
 mod head;
+mod identity;
 mod input;
 mod input_reader;
 mod join;

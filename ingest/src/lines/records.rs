@@ -289,8 +289,8 @@ impl LineReader<'_> {
         let first = record.lines.first;
         let message = input.message(first.number);
         self.without_zone += usize::from(record.entry.grounds.is_zone_assumed);
-        self.rows.note_time(message.entry.time);
-        self.rows.note_time(record.open.and_then(|open| open.time));
+        self.rows.identity.note_time(message.entry.time);
+        self.rows.identity.note_time(record.open.and_then(|open| open.time));
         let pod = record.pod(input, &record.entry.fields);
         let names =
             (!self.is_of_earlier_version()).then(|| record.resource_names(pod.as_ref(), message));

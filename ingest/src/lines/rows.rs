@@ -16,6 +16,7 @@ use needle_storage::{DecodedRequest, RawRequest, Retention};
 
 use super::envelope::workload_of;
 use super::fields::Field;
+use super::identity::RequestIdentity;
 use super::join::{exception_type, is_of_stack};
 use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
@@ -156,6 +157,9 @@ pub(crate) struct LogAppender<'d> {
     decoder: &'d Decoder,
     arrival: UnixNanos,
     retention: Cow<'d, Retention>,
+    /// Whether the retention of the sender counts. A request from the log is read without it, as
+    /// 0.2.0 has read it.
+    heeds_sender: bool,
     default_service: Option<&'d str>,
     origin: Rc<Origin>,
     /// The JSON of resources with further names, by the hash of their origin and those names.
@@ -168,10 +172,7 @@ pub(crate) struct LogAppender<'d> {
     pub(super) table_rows: TableRows,
     /// Records that got the arrival time because they have no time.
     pub(super) without_time: usize,
-    /// The first time that a record or an envelope had.
-    first_time: Option<UnixNanos>,
-    /// Whether an equal request is a retry. Equal events may happen within one second.
-    pub(crate) has_identity: bool,
+    pub(crate) identity: RequestIdentity,
 }
 
 impl<'d> LogAppender<'d> {
@@ -189,6 +190,7 @@ impl<'d> LogAppender<'d> {
             decoder,
             arrival: request.arrival,
             retention: crate::notes::retention_of(request, &decoder.settings.retention),
+            heeds_sender: !crate::notes::is_replayed(request),
             default_service: request.service.as_deref(),
             origin: Rc::default(),
             named_resources: HashMap::default(),
@@ -198,8 +200,7 @@ impl<'d> LogAppender<'d> {
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
             without_time: 0,
-            first_time: None,
-            has_identity: false,
+            identity: RequestIdentity::default(),
         }
     }
 
@@ -256,14 +257,6 @@ impl<'d> LogAppender<'d> {
         self.rejections.add(place, reason);
     }
 
-    /// Takes a time that the request has. A fraction of a second, or a second time, identifies it.
-    pub(super) fn note_time(&mut self, time: Option<UnixNanos>) {
-        if let Some(time) = time.filter(|time| time.0 != 0 && !self.has_identity) {
-            self.has_identity =
-                time.0 % 1_000_000_000 != 0 || *self.first_time.get_or_insert(time) != time;
-        }
-    }
-
     /// Finds the ids of the record at `place`, validates it and appends it. False if it was
     /// rejected.
     pub(super) fn append(&mut self, place: usize, raw: &RawLog<'_>) -> bool {
@@ -273,6 +266,7 @@ impl<'d> LogAppender<'d> {
         let candidate = RecordToValidate {
             signal: Signal::Logs,
             service: self.builder.service(),
+            resource: self.builder.resource().filter(|_| self.heeds_sender),
             bytes: raw.bytes,
             time,
             arrival: self.arrival,
@@ -293,9 +287,13 @@ impl<'d> LogAppender<'d> {
             }
         }
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
-        let is_own_time = raw.read.is_none_or(|read| read.earlier.is_none());
-        self.note_time(is_own_time.then_some(UnixNanos(raw.time)));
-        self.note_time(Some(UnixNanos(raw.observed_time)));
+        self.identity.note_time(Some(UnixNanos(raw.observed_time)));
+        // The further lines of a record have the time and the ids of an earlier request.
+        if raw.read.is_none_or(|read| read.earlier.is_none()) {
+            self.identity.note_time(Some(UnixNanos(raw.time)));
+            let text = raw.read.map(|read| read.searched).or(raw.body.map(|(_, body)| body));
+            self.identity.note_record(&ids, text);
+        }
         self.places.push(place);
         self.builder.append(&LogRow {
             timestamp: time,
@@ -400,7 +398,7 @@ impl<'d> LogAppender<'d> {
             decoded: DecodedRequest {
                 signal: Signal::Logs,
                 records,
-                has_own_timestamps: self.has_identity,
+                has_own_timestamps: self.identity.is_known(),
             },
             rejections: self.rejections,
             warnings: budget.warnings.as_ref().clone(),
@@ -479,7 +477,14 @@ impl<'d> SpanAppender<'d> {
         };
         let (service, time, arrival) =
             (self.builder.service(), row.start.max(row.end), self.arrival);
-        let candidate = RecordToValidate { signal: Signal::Spans, service, bytes, time, arrival };
+        let candidate = RecordToValidate {
+            signal: Signal::Spans,
+            service,
+            resource: None,
+            bytes,
+            time,
+            arrival,
+        };
         if let Err(reason) = validate_record(&self.decoder.settings, &self.retention, &candidate) {
             return self.reject(place, reason);
         }

@@ -265,7 +265,7 @@ fn decode_bulk(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, 
         }
         match name {
             "index" | "create" => {
-                reader.rows.has_identity |= target.id.is_some();
+                reader.rows.identity.is_certain |= target.id.is_some();
                 reader.push(Message::of(Kind::Object, document.len()), document)
             }
             _ => reader.reject(format!("{name} is not supported: needle only adds records")),
@@ -277,7 +277,7 @@ fn decode_bulk(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, 
 fn decode_document(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
     let (mut reader, text) = (LineReader::new(decoder, request)?, json::text_of(&request.body));
     set_index(&mut reader, request.option(INDEX).unwrap_or_default());
-    reader.rows.has_identity = request.option("id").is_some();
+    reader.rows.identity.is_certain = request.option("id").is_some();
     reader.push(Message::of(Kind::Object, text.len()), &text)?;
     reader.finish()
 }

@@ -132,7 +132,7 @@ pub struct DecodedRequest {
     pub signal: Signal,
     /// The records, by the columns of `signal`.
     pub records: RecordBatch,
-    /// Whether its timestamps identify it: one has a fraction of a second, or two differ. Other
+    /// Whether its timestamps identify it, alone or with request or trace ids. Other
     /// requests are never treated as duplicates, because an application may log a line twice.
     pub has_own_timestamps: bool,
 }
