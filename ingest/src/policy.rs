@@ -60,13 +60,25 @@ impl StoragePolicy {
 }
 
 impl DropRule {
+    /// Returns a warning if the rule may drop more than its author expects.
+    pub fn warning(&self) -> Option<String> {
+        self.filter.predicate().has_bare_words().then(|| {
+            format!(
+                "drop rule {:?} has a word without a field, which matches any value of a line: \
+                 write body:WORD for the message, or name a field, as in level:debug",
+                self.name
+            )
+        })
+    }
+
     /// Removes the matching records, and returns their number.
     fn apply(&self, tenant: &Tenant, decoded: &mut DecodedRequest) -> usize {
         if self.tenant.as_ref().is_some_and(|own| own != tenant) {
             return 0;
         }
         let view = RecordsView::new(decoded.signal, &decoded.records);
-        let matching = self.filter.predicate().select(&view, &Vec::from_iter(0..view.len() as u32));
+        let rows = Vec::from_iter(0..view.len() as u32);
+        let matching = self.filter.predicate().select_outside_keys(&view, &rows);
         if !matching.is_empty() {
             let mut is_kept = vec![true; view.len()];
             matching.iter().for_each(|row| is_kept[*row as usize] = false);

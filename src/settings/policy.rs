@@ -45,6 +45,9 @@ impl Settings {
         for DropTable { name, query, tenant } in &self.drop {
             tracing::info!(name, query, tenant, "a drop rule is on");
         }
+        for warning in self.ingest.policy.drop_rules.iter().filter_map(DropRule::warning) {
+            tracing::warn!("{warning}");
+        }
     }
 
     pub(super) fn policy(&self) -> Result<StoragePolicy, String> {

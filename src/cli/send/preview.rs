@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::anyhow;
 use jiff::Timestamp;
-use needle_ingest::{IngestSettings, Previewer, RedactionCounts, StoragePolicy};
+use needle_ingest::{DropRule, IngestSettings, Previewer, RedactionCounts, StoragePolicy};
 use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos, Value};
 use needle_storage::{BodyFormat, RawRequest};
 
@@ -13,7 +13,7 @@ use super::super::output::{commas, plural, shown};
 use super::input::Input;
 use super::{Batch, SendCommand, Signal, Sink, Target};
 use crate::settings::{ServeFlags, Settings};
-use crate::terminal::{Output, visible, width};
+use crate::terminal::{Output, note, visible, width};
 
 /// So many records of each file are shown, and as many further ones with a redacted value.
 const SHOWN_MAX: usize = 3;
@@ -58,6 +58,9 @@ impl<'a> Preview<'a> {
             true => Settings::load(config.as_deref(), &flags)?.ingest,
             false => IngestSettings::default(),
         };
+        for warning in settings.policy.drop_rules.iter().filter_map(DropRule::warning) {
+            note(&warning);
+        }
         Ok(Preview {
             command,
             policy: settings.policy.clone(),

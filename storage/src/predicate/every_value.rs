@@ -36,8 +36,17 @@ impl<'s, 'v> ValueSearch<'s, 'v> {
 
     /// Whether one value of a row passes the test.
     pub(super) fn holds(&mut self, row: usize) -> bool {
+        self.holds_by(row, text_matches)
+    }
+
+    /// Whether one value of a row `passes` the test. All calls must give the same function.
+    pub(super) fn holds_by(
+        &mut self,
+        row: usize,
+        passes: impl Fn(&TextTest, &str) -> bool,
+    ) -> bool {
         let ValueSearch { test, view, shared } = self;
-        let matches = |text: &str| text_matches(test, text);
+        let matches = |text: &str| passes(test, text);
         let in_json = |json: &str| Value::from_json(json).is_ok_and(|it| is_within(&it, &matches));
         let mut parts = [view.resource(), view.scope()].into_iter().filter_map(|it| it?.get(row));
         let mut names = view.request_ids(row).chain(view.severity_text(row)).chain(view.body(row));
