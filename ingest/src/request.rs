@@ -97,8 +97,17 @@ impl Ingest {
     }
 }
 
+/// Adds how many repeated records may have been deleted since they were stored.
+pub(crate) fn with_deleted(mut response: Response, deleted: usize) -> Response {
+    if deleted > 0 {
+        response.headers_mut().insert("needle-deleted", deleted.into());
+    }
+    response
+}
+
 /// Adds what the body of the answer has no place for.
-pub(crate) fn with_counts(mut response: Response, result: &ExportResult) -> Response {
+pub(crate) fn with_counts(response: Response, result: &ExportResult) -> Response {
+    let mut response = with_deleted(response, result.deleted);
     if result.repeats > 0 {
         response.headers_mut().insert("needle-repeats", result.repeats.into());
     }

@@ -76,6 +76,7 @@ mod tests {
             signal: needle_storage::model::Signal::Logs,
             accepted: 1,
             repeats: 1,
+            deleted: 0,
             dropped: 0,
             rejections,
             warning: warning.to_owned(),

@@ -17,7 +17,7 @@ use super::source::{HttpSource, Source};
 use crate::error::IngestError;
 use crate::lines::{decode, options_of};
 use crate::otlp::http::{deny, wrong_method};
-use crate::request::{Reading, json_response, media_type};
+use crate::request::{Reading, json_response, media_type, with_deleted};
 use crate::service::{ExportResult, Ingest};
 
 pub(super) static SOURCE: Source = Source {
@@ -91,7 +91,10 @@ async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
         Some(result.usable("line")?).filter(|it| it.accepted > 0).ok_or(IngestError::Nothing)
     };
     match received.await {
-        Ok(result) => json_response(StatusCode::OK, json!(answer(result)).to_string()),
+        Ok(result) => {
+            let deleted = result.deleted;
+            with_deleted(json_response(StatusCode::OK, json!(answer(result)).to_string()), deleted)
+        }
         Err(error) => ingest.refuse_http(&SOURCE, &error),
     }
 }

@@ -19,6 +19,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 /// A body of this size fits into the buffer of a socket.
 const SOCKET_BYTES: usize = 16 << 10;
+/// Counts the records of a repeated batch that may have been deleted since it was stored.
+pub(super) const DELETED_HEADER: &str = "needle-deleted";
 
 /// The server, and what earlier requests have shown about it.
 pub(super) struct Delivery {
@@ -35,6 +37,23 @@ impl Delivery {
     pub(super) fn new(client: Client, progress: ProgressBar) -> Delivery {
         let unasked_bytes_max = AtomicUsize::new(2 * BATCH_BYTES);
         Delivery { client, progress, reached: AtomicBool::new(false), unasked_bytes_max }
+    }
+
+    /// Sends a batch, and has it stored again if its records were deleted. Each further key follows
+    /// from the one before, so a second run stores nothing twice.
+    pub(super) fn send_replacing_deleted(
+        &self,
+        batch: &Batch,
+        parameters: &Parameters,
+        mut key: String,
+    ) -> anyhow::Result<Response> {
+        loop {
+            let response = self.send(batch, parameters, key.clone())?;
+            if !response.headers().contains_key(DELETED_HEADER) {
+                return Ok(response);
+            }
+            key = blake3::hash(key.as_bytes()).to_hex()[..32].to_owned();
+        }
     }
 
     /// `key` stands for the batch: it is equal for every attempt.

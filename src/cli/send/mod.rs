@@ -62,6 +62,7 @@ A record without a service gets the first of these:
   - the name of the file, up to its first dot
 
 A file that is sent again within the server's deduplication window (15 minutes) is stored once.
+If its records were deleted in between, the command fails; --resend-deleted stores them again.
 
 Examples:
   needle send app.log
@@ -101,6 +102,9 @@ pub(crate) struct SendCommand {
     /// File for the positions of --follow [default: in the platform's state folder].
     #[arg(long, value_name = "FILE", requires = "follow")]
     state: Option<PathBuf>,
+    /// Store a repeated batch again if records of it were deleted; its other records are doubled.
+    #[arg(long, conflicts_with_all = ["dry_run", "follow"])]
+    resend_deleted: bool,
     /// Show no progress and no summary.
     #[arg(short, long)]
     quiet: bool,
@@ -358,6 +362,7 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         delivery.notices().iter().for_each(|text| note(text));
     }
     delivery.text_notices().iter().for_each(|text| note(text));
+    delivery.deletion_notice().inspect(|text| note(text));
     let is_whole = delivery.rejected == 0 && failed == 0 && unreadable.is_empty();
     Ok(if is_whole { ExitStatus::Found } else { ExitStatus::Partial })
 }

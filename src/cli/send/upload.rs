@@ -16,7 +16,7 @@ use ureq::http::StatusCode;
 use super::super::client::{Client, Parameters, Response};
 use super::super::output::{commas, plural};
 use super::super::response_reader::Received;
-use super::delivery::Delivery;
+use super::delivery::{DELETED_HEADER, Delivery};
 use super::input::Input;
 use super::order::RecordTimes;
 use super::{Batch, Format, SendCommand, Sink, Target, lines, parameters, protobuf};
@@ -58,6 +58,9 @@ pub(super) struct Uploader<'a> {
     notices: BTreeMap<String, (u64, BTreeSet<String>)>,
     /// What was guessed or replaced in the text of which files.
     text_notices: Vec<(TextNotice, BTreeSet<String>)>,
+    /// Repeated records that may have been deleted. They count as rejected.
+    deleted: u64,
+    files_with_deleted: BTreeSet<String>,
     /// Records taken.
     pub(super) accepted: u64,
     /// Those of them that the server had stored before.
@@ -104,6 +107,8 @@ impl<'a> Uploader<'a> {
             warned: false,
             notices: BTreeMap::new(),
             text_notices: Vec::new(),
+            deleted: 0,
+            files_with_deleted: BTreeSet::new(),
             accepted: 0,
             repeats: 0,
             dropped: 0,
@@ -185,6 +190,19 @@ impl<'a> Uploader<'a> {
         notices.map(|(notice, files)| lines::sentence(*notice, &names(files))).collect()
     }
 
+    /// Says why repeated records were not stored after a deletion, and how to store them.
+    pub(super) fn deletion_notice(&self) -> Option<String> {
+        (self.deleted > 0).then(|| {
+            format!(
+                "{}: {} not stored: the server has had them before, and records of their service \
+                 and time were deleted since. To store them again, delete what is left of the \
+                 earlier import, and send with --resend-deleted",
+                names(&self.files_with_deleted),
+                plural(self.deleted, "record")
+            )
+        })
+    }
+
     /// Waits for the answers to all batches. After an error it still counts the others.
     pub(super) fn finish(&mut self) -> anyhow::Result<()> {
         let mut finished = Ok(());
@@ -203,8 +221,13 @@ impl<'a> Uploader<'a> {
     fn request(&mut self, batch: Batch) -> impl FnOnce() -> Answered + Send + use<> {
         let (key, delivery) = (self.key(&batch), self.delivery.clone());
         let parameters = self.parameters.clone();
+        let resends_deleted = self.command.resend_deleted;
         move || {
-            let (began, response) = (Instant::now(), delivery.send(&batch, &parameters, key));
+            let began = Instant::now();
+            let response = match resends_deleted {
+                true => delivery.send_replacing_deleted(&batch, &parameters, key),
+                false => delivery.send(&batch, &parameters, key),
+            };
             Answered { batch, response, took: began.elapsed() }
         }
     }
@@ -233,6 +256,8 @@ impl<'a> Uploader<'a> {
         let header = |name: &str| response.headers().get(name)?.to_str().ok()?.parse().ok();
         self.repeats += header("needle-repeats").unwrap_or(0);
         self.dropped += header("needle-dropped").unwrap_or(0);
+        // A follower repeats a batch only as a retry, like any shipper.
+        let deleted = header(DELETED_HEADER).filter(|_| !self.command.follow);
         match batch.target {
             Target::Lines => {
                 let answer: Received<ImportAnswer> =
@@ -282,7 +307,19 @@ impl<'a> Uploader<'a> {
                 self.otlp_taken(batch, rejected, &message);
             }
         }
+        if let Some(deleted) = deleted {
+            self.reject_deleted(deleted);
+        }
         Ok(())
+    }
+
+    /// Counts repeats as rejected, because the server may no longer have them.
+    fn reject_deleted(&mut self, records: u64) {
+        self.accepted = self.accepted.saturating_sub(records);
+        self.repeats = self.repeats.saturating_sub(records);
+        self.rejected += records;
+        self.deleted += records;
+        self.files_with_deleted.insert(self.name.clone());
     }
 
     fn otlp_taken(&mut self, batch: &Batch, rejected: u64, message: &str) {

@@ -28,7 +28,7 @@ enum DedupEntry {
     /// Being written; the channel closes when the result is known.
     InFlight(watch::Receiver<()>),
     /// Stored.
-    Stored { frame: SeqNo },
+    Stored { frame: SeqNo, arrival: UnixNanos },
 }
 
 /// The state of a request in the window.
@@ -65,10 +65,20 @@ impl DedupWindow {
         }
     }
 
+    /// Returns when a stored request has arrived.
+    pub(crate) fn arrival_of(&self, digest: &RequestDigest) -> Option<UnixNanos> {
+        match self.inner.lock().entries.get(digest)? {
+            DedupEntry::Stored { arrival, .. } => Some(*arrival),
+            DedupEntry::InFlight(_) => None,
+        }
+    }
+
     /// Adds a request that is stored in this frame, or in an earlier frame that is no longer known.
     pub(crate) fn remember(&self, request: AcceptedRequest, frame: SeqNo) {
         let mut inner = self.inner.lock();
-        inner.entries.insert(request.digest, DedupEntry::Stored { frame });
+        inner
+            .entries
+            .insert(request.digest, DedupEntry::Stored { frame, arrival: request.arrival });
         inner.order.push_back((request.arrival, frame, request.digest));
     }
 

@@ -27,9 +27,10 @@ pub fn cluster_metadata(settings: &ClusterSettings) -> Result<Arc<dyn MetadataSt
 /// The kinds that the journal leaves out. A restored session could be one that was ended since.
 /// Only nodes of catalog format 4 write the other two.
 pub(crate) const UNJOURNALLED_KINDS: [&str; 3] = ["sessions", "leases", "kafka-members"];
-/// The kinds that nodes write again and again by themselves.
-const PERIODIC_KINDS: [&str; 4] =
-    ["kafka-offsets", "alert-states", "span-metrics", "token-changes"];
+/// The kinds that nodes write again and again by themselves. The ranges of a deletion reach the
+/// journal with that deletion.
+const PERIODIC_KINDS: [&str; 5] =
+    ["kafka-offsets", "alert-states", "span-metrics", "token-changes", "deleted-ranges"];
 
 /// When the change of a document reaches the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

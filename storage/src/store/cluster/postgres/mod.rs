@@ -2,6 +2,7 @@
 //! share.
 
 pub(super) mod address;
+mod arrivals;
 pub(super) mod catalog;
 pub(super) mod changes;
 mod claim_end;
