@@ -429,7 +429,7 @@ pub(crate) fn is_beside_status(predicate: &Predicate) -> bool {
     fn is_on(predicate: &Predicate, place: usize) -> bool {
         matches!(predicate, Predicate::Field { field, .. } if *field == code_beside_status()[place])
     }
-    matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [word, code]
+    matches!(predicate, Predicate::And(all) if matches!(all.as_slice(), [word, code, Predicate::Not(_)]
         if is_on(word, 0) && code.has_test(|test| is_on(test, 1))))
 }
 

@@ -269,12 +269,15 @@ fn status(name: &str, operand: &Operand) -> Result<Option<Predicate>, LanguageEr
     (is_status || is_pattern).then(|| field_predicate(&Field::Status, operand)).transpose()
 }
 
-/// The predicate for a status code. A word in the key `status` does not hide another key.
+/// The predicate for a status code. A word in the key `status` does not hide another key, but a
+/// number does. So both bounds of a range test the same value.
 fn status_code(name: &str, operand: &Operand) -> Result<Predicate, LanguageError> {
     let first = field_predicate(&Field::Anywhere(fields::status_code_keys(name)), operand)?;
     let [word, code] = fields::code_beside_status();
-    let has_word = Predicate::Field { field: word, test: FieldTest::Exists };
-    let beside = |operand| Ok(Predicate::And(vec![has_word, field_predicate(&code, operand)?]));
+    let lacks_number = Predicate::Not(Box::new(Predicate::comparable(&word, &Literal::of("0"))));
+    let has_key = Predicate::Field { field: word, test: FieldTest::Exists };
+    let beside =
+        |operand| Ok(Predicate::And(vec![has_key, field_predicate(&code, operand)?, lacks_number]));
     if operand.operator == Operator::NotEqual {
         let is_equal = beside(&operand.with_operator(Operator::Equal))?;
         return Ok(Predicate::And(vec![first, Predicate::Not(Box::new(is_equal))]));
