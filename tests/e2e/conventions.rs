@@ -197,6 +197,57 @@ fn each_key_of_an_instance_keeps_the_context_in_it() {
 }
 
 #[test]
+fn the_context_stays_within_the_chosen_services_and_on_its_host() {
+    let server = Server::start();
+    let sources = ["a one", "a two", "b one", "c one", "a one", "c one", "b one", "a two", "a one"];
+    let lines = sources.iter().zip(0..).map(|(source, second)| {
+        let (service, host) = source.split_once(' ').unwrap();
+        line(service, second, &[("host.name", json!(host)), ("msg", json!(format!("n{second}")))])
+    });
+    server.send_lines(&Vec::from_iter(lines));
+    for (flags, expected) in [
+        ("n4", "n3 n4 n5"),
+        ("n4 --service a", "n0 n4 n8"),
+        ("n4 --service a --service b", "n2 n4 n6"),
+        ("-v -e n[0-35-8] --service a", "n0 n4 n8"),
+        ("-v --service a --service b", "n2 n3 n4 n5 n6"),
+    ] {
+        let command = format!("grep -C1 --since 2026-01-01 --json {flags}");
+        let found = server.cli(&Vec::from_iter(command.split(' ')));
+        let printed = crate::harness::json_lines(&stdout_of(&found));
+        let bodies = Vec::from_iter(printed.iter().map(|record| record["body"].as_str().unwrap()));
+        assert_eq!(bodies.join(" "), expected, "{flags}");
+    }
+}
+
+#[test]
+fn a_second_key_of_the_status_counts_only_beside_a_word() {
+    let server = Server::start();
+    let statuses = [("number", json!(200)), ("digits", json!("200")), ("word", json!("failed"))];
+    server.send_lines(&statuses.map(|(service, status)| {
+        line(service, 1, &[("status", status), ("statusCode", json!(503))])
+    }));
+    for _ in ["in memory", "flushed"] {
+        for (query, expected) in [
+            ("status:(>=300 <500)", ""),
+            ("status:503", "word"),
+            ("status:5xx", "word"),
+            ("| where status>=500", "word"),
+            ("| set n = 1 | where n=2 OR status>=500", "word"),
+            ("status:200", "digits number"),
+            ("status!=503", "digits number"),
+            ("status_code:503", "digits number word"),
+        ] {
+            let found = server.search(query);
+            let mut services = Vec::from_iter(found.iter().filter_map(|it| it["service"].as_str()));
+            services.sort_unstable();
+            assert_eq!(services.join(" "), expected, "{query}");
+        }
+        server.flush();
+    }
+}
+
+#[test]
 fn each_key_of_a_status_and_of_an_instance_explains_a_cause() {
     let instances = Vec::from_iter(table::INSTANCE.keys());
     let statuses = Vec::from_iter(table::STATUS.keys());

@@ -220,6 +220,8 @@ pub struct ContextRequest {
     pub after: usize,
     /// What they have in common with it; by default the narrowest source.
     pub same: Option<String>,
+    /// A condition that they also fulfil.
+    pub within: Option<String>,
 }
 
 /// Parameters for the search for causes.

@@ -278,11 +278,15 @@ pub(crate) struct SelectionArguments {
 impl SelectionArguments {
     /// The flags as conditions.
     pub(crate) fn conditions(&self) -> Vec<String> {
+        let level = self.level.iter().map(|level| format!("level>={}", level.trim()));
+        self.service_condition().into_iter().chain(level).collect()
+    }
+
+    /// The condition of `--service`, if it is given.
+    pub(crate) fn service_condition(&self) -> Option<String> {
         let services: Vec<String> =
             self.service.iter().map(|name| condition_text("service", name)).collect();
-        let services = (!services.is_empty()).then(|| services.join(" OR "));
-        let level = self.level.iter().map(|level| format!("level>={}", level.trim()));
-        services.into_iter().chain(level).collect()
+        (!services.is_empty()).then(|| services.join(" OR "))
     }
 }
 

@@ -27,7 +27,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const ADDRESS_BYTES_MAX: usize = 65_534;
 
 /// A released server refuses these parameters by their name, and is asked again without them.
-const OPTIONAL_PARAMETERS: [&str; 4] = ["allow_partial", "approximate", "suggest", "targets"];
+const OPTIONAL_PARAMETERS: [&str; 5] =
+    ["allow_partial", "approximate", "suggest", "targets", "within"];
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
@@ -156,7 +157,7 @@ impl Client {
     }
 
     /// Asks again without each optional parameter that the server does not know.
-    fn ask_any_version<T: DeserializeOwned>(
+    pub(crate) fn ask_any_version<T: DeserializeOwned>(
         &self,
         path: &str,
         parameters: &mut Parameters,

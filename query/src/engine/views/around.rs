@@ -71,7 +71,14 @@ fn around(
         let same = request.same.as_deref().unwrap_or_default();
         return Err(QueryError::Parameter(format!("same is {same:?}: this record has {known}")));
     };
-    let filter = Query::parse(&query)?.filter;
+
+    let mut filter = Query::parse(&query)?.filter;
+    if let Some(within) = &request.within {
+        let within = Query::parse_filter(within)
+            .map_err(|problem| QueryError::Parameter(format!("within is invalid: {problem}")))?;
+        filter = Predicate::And(vec![filter, within.predicate().clone()]);
+    }
+
     let mut side = |ascending, count: usize| -> Result<_, QueryError> {
         let mut page = search(filter.clone(), ascending, Some((time, record_id)), count.max(1))?;
         found.coverage.include(page.coverage);

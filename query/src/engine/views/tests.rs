@@ -184,8 +184,14 @@ fn the_lines_around_a_line_are_those_of_its_pod_also_within_one_millisecond() {
     let (engine, tenant) = (store.engine(), Tenant::default());
     let record_id = store.search("\"line 4\"").records[0].common().record_id.0;
     let around = |same: Option<&str>, time| {
-        let request =
-            ContextRequest { record_id, time, before: 1, after: 2, same: same.map(str::to_owned) };
+        let request = ContextRequest {
+            record_id,
+            time,
+            before: 1,
+            after: 2,
+            same: same.map(str::to_owned),
+            within: None,
+        };
         let answer = store.runtime.block_on(engine.context(&tenant, request)).unwrap()?;
         let lines =
             answer.before.iter().chain(&answer.after).map(crate::stitch::tests::builder::body_of);

@@ -15,6 +15,14 @@ use crate::cli::response_reader::Record;
 /// `GET /api/v1/context` returns at most so many records on each side.
 const PAGE_RECORDS_MAX: usize = 5_000;
 
+/// Which records around a match are printed.
+pub(crate) struct Extent {
+    pub(crate) before: usize,
+    pub(crate) after: usize,
+    /// A condition that they fulfil.
+    pub(crate) within: Option<String>,
+}
+
 /// An answer of `GET /api/v1/context`, with its records as they came.
 #[derive(Deserialize)]
 struct Around {
@@ -43,8 +51,7 @@ pub(crate) fn print(
     client: &Client,
     printer: &mut Printer,
     hits: Hits,
-    before: usize,
-    after: usize,
+    extent: &Extent,
 ) -> anyhow::Result<PrintSummary> {
     let matches = hits.records.len();
     printer.align(hits.records.iter().map(|(raw, _)| &**raw));
@@ -52,7 +59,7 @@ pub(crate) fn print(
     let mut latest: BTreeMap<Option<String>, usize> = BTreeMap::new();
     let mut completeness = hits.completeness;
     for (raw, record) in hits.records {
-        let (lines, source) = window(client, raw, &record, (before, after), &mut completeness)?;
+        let (lines, source) = window(client, raw, &record, extent, &mut completeness)?;
         let last = latest.get(&source).map(|at| (*at, places_in(&windows[*at], &lines)));
         match last.filter(|(_, places)| lines.iter().any(|line| places.contains_key(&line.key))) {
             Some((at, places)) => join(&mut windows[at], &places, lines),
@@ -78,9 +85,10 @@ fn window(
     client: &Client,
     raw: Box<RawValue>,
     hit: &Record,
-    (before, after): (usize, usize),
+    extent: &Extent,
     completeness: &mut Completeness,
 ) -> anyhow::Result<(Vec<Line>, Option<String>)> {
+    let Extent { before, after, .. } = *extent;
     let mut source: Option<RecordSource> = None;
     let mut ask = |at: &Line, before: usize, after: usize| -> anyhow::Result<[Window; 2]> {
         let mut parameters = vec![
@@ -90,7 +98,8 @@ fn window(
             ("after", after.min(PAGE_RECORDS_MAX).to_string()),
         ];
         parameters.extend(source.as_ref().map(|source| ("same", source.same.clone())));
-        let around: Around = client.ask("/api/v1/context", &parameters)?;
+        parameters.extend(extent.within.clone().map(|within| ("within", within)));
+        let around: Around = client.ask_any_version("/api/v1/context", &mut parameters)?;
         completeness.include(around.completeness);
         source = source.take().or(around.sources.into_iter().next());
         Ok([context_lines(around.before)?, context_lines(around.after)?])

@@ -174,7 +174,8 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
         print_ids(client, &mut printer, &search, limit)?
     } else if before + after > 0 {
         let hits = hits(client, &search, limit)?;
-        context::print(client, &mut printer, hits, before, after)?
+        let extent = context::Extent { before, after, within: query::searched_services(command) };
+        context::print(client, &mut printer, hits, &extent)?
     } else {
         print_matches(client, &mut printer, &search, limit)?
     };

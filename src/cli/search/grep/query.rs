@@ -37,6 +37,14 @@ pub(super) fn whole(command: &GrepCommand) -> anyhow::Result<String> {
     })
 }
 
+/// The condition for the services that are searched. `None` if `-v` inverts `--service` itself.
+pub(super) fn searched_services(command: &GrepCommand) -> Option<String> {
+    let typed = Query::parse(&Query::text_of_arguments(&command.query));
+    let matches_all = typed.is_ok_and(|query| matches!(query.filter(), Predicate::All));
+    let is_inverted = command.invert_match && command.expressions.is_empty() && matches_all;
+    command.selection.service_condition().filter(|_| !is_inverted)
+}
+
 /// Whether a query asks for an id. The server's id index knows ids of any form. A released server
 /// has no route for this, and if the server fails, the search reports it.
 pub(super) fn asks_for_id(client: &Client, query: &str) -> bool {

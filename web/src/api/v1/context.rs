@@ -36,6 +36,8 @@ pub(crate) struct ContextParameters {
     after: Option<String>,
     /// `file`, `pod`, `instance`, `host` or `service`; by default the first that the record has.
     same: Option<String>,
+    /// A query without steps. Only its matches count as earlier and later records.
+    within: Option<String>,
 }
 
 /// Returns a record with those around it in the same file, pod, instance, host or service.
@@ -66,6 +68,7 @@ pub(crate) async fn context(
         before: number("before", parameters.before, SIDE_RECORDS_MAX)?.unwrap_or(SIDE_RECORDS),
         after: number("after", parameters.after, SIDE_RECORDS_MAX)?.unwrap_or(SIDE_RECORDS),
         same: non_empty(parameters.same),
+        within: non_empty(parameters.within),
     };
     let answer = web.within(timeout, web.engine().context(&tenant, request)).await?;
     let answer = answer.ok_or(ApiError::UnknownRecord)?;
