@@ -169,5 +169,4 @@ fn a_tenant_is_served_while_another_runs_slow_joins_and_these_end_with_their_cli
         assert_eq!(as_caller(&server, "GET", "/api/v1/count", &other).expect(200)["count"], 1);
     });
     poll("the end of the joins", || (gauge("needle_queries_running") == 0).then_some(()));
-    as_caller(&server, "GET", "/metrics", &other).expect(403);
 }

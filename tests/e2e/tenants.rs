@@ -13,7 +13,7 @@ use crate::search::START;
 
 /// A text in all records of a tenant, which is in no query.
 const MARKS: [(&str, &str); 2] = [("acme", "markofacme"), ("zeta", "markofzeta")];
-const ABOUT_ALL_TENANTS: [&str; 2] = ["/metrics", "/api/v1/admin/retention"];
+const ABOUT_ALL_TENANTS: [&str; 1] = ["/api/v1/admin/retention"];
 const RECORDS: u64 = 40;
 
 struct Caller {
@@ -108,9 +108,23 @@ fn fault_62_a_tenant_that_sends_too_much_does_not_affect_others() {
         send(&other, 1).expect(200);
     }
     let refused = "needle_ingest_refused_requests_total{reason=\"tenant_rate\",transport=\"api\"}";
-    as_caller(&server, "GET", "/metrics", &other).expect(403);
     let metrics = as_caller(&server, "GET", "/metrics", &token(&server, "read", "default"));
     assert!(metrics.text().contains(&format!("{refused} {held_back}")), "{}", metrics.text());
+}
+
+#[test]
+fn another_tenant_gets_all_metrics_that_name_nothing_of_a_tenant() {
+    let (_folder, server) =
+        configured("drop = [{ name = 'markofacme', query = 'body:probe', tenant = 'acme' }]");
+    let [operator, acme, zeta] = ["default", "acme", "zeta"].map(|it| token(&server, "admin", it));
+    let headers = [("content-type", "text/plain"), ("authorization", &*format!("Bearer {acme}"))];
+    post(&format!("{}/api/v1/logs", server.url()), &headers, b"probe").expect(200);
+
+    let whole = as_caller(&server, "GET", "/metrics", &operator).text();
+    let shared = as_caller(&server, "GET", "/metrics", &zeta).text();
+    let series = whole.lines().filter_map(|line| Some(line.rsplit_once(' ')?.0));
+    let hidden = Vec::from_iter(series.filter(|series| !shared.contains(series)));
+    assert_eq!(hidden, [r#"needle_ingest_dropped_records_total{rule="markofacme"}"#]);
 }
 
 #[test]

@@ -1,10 +1,12 @@
 //! Implements the routes for monitoring the server: `/healthz`, `/readyz`, `/metrics`.
 
 mod exposition;
+mod shared_series;
 
 use axum::Json;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use needle_query::model::Tenant;
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::routes;
@@ -92,7 +94,7 @@ fn readiness(reasons: Vec<String>, partial: Vec<String>, roles: Option<String>) 
 }
 
 /// Returns the metrics of the process as OpenMetrics if the client accepts it, otherwise as
-/// Prometheus text. They cover all tenants, so only the tenant `default` may read them.
+/// Prometheus text. Only the tenant `default` gets the series of drop rules and Kafka topics.
 #[utoipa::path(
     get,
     path = "/metrics",
@@ -104,9 +106,12 @@ async fn metrics(
     CurrentTenant(tenant): CurrentTenant,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    web.require_whole_server(&tenant)?;
+    web.require_no_filter()?;
     let accept = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let (content_type, text) = exposition::write(web.registry(), accept);
+    let (content_type, mut text) = exposition::write(web.registry(), accept);
+    if tenant != Tenant::default() {
+        text = shared_series::select(&text);
+    }
     Ok(([(header::CONTENT_TYPE, content_type)], text).into_response())
 }
 
