@@ -212,6 +212,59 @@ fn a_file_is_tried_on_the_past() {
     assert_eq!(test("2026-01-05T10:15:00Z").status.code(), Some(1));
 }
 
+/// Sends twenty minutes of requests that end now. For the last four, their database is slow.
+fn send_slow_database(server: &Server) {
+    let now_us = jiff::Timestamp::now().as_microsecond();
+    let spans = (1..=600_i64).flat_map(|request| {
+        let delay_us = if request > 480 { 400_000 } else { 0 };
+        let span = |depth: i64, service: &str, kind: &str, name: &str| {
+            json!({
+                "traceId": format!("a1b2c3d4e5f60718{:016x}", request << 32),
+                "id": format!("{:016x}", 8 * request + depth),
+                "parentId": (depth > 0).then(|| format!("{:016x}", 8 * request + depth - 1)),
+                "localEndpoint": {"serviceName": service},
+                "kind": kind,
+                "name": name,
+                "timestamp": now_us - (601 - request) * 2_000_000 + depth * 1_000,
+                "duration": delay_us + 10_000 - depth * 2_000,
+            })
+        };
+        let mut statement = span(3, "stock", "CLIENT", "SELECT items");
+        statement["tags"] = json!({"db.system": "postgresql", "db.statement": "SELECT a FROM b"});
+        [
+            span(0, "gateway", "SERVER", "GET /items"),
+            span(1, "gateway", "CLIENT", "GET"),
+            span(2, "stock", "SERVER", "GET /stock"),
+            statement,
+        ]
+    });
+    let body = Value::from_iter(spans).to_string();
+    assert_eq!(server.post("/api/v2/spans", "application/json", body).status, 202);
+}
+
+#[test]
+fn the_alert_of_a_database_names_the_affected_service_and_keeps_its_fingerprint() {
+    let setup = Setup::start("[[rule]]\nname = 'causes'\nwhy = true\nevery = '1s'", None);
+    send_slow_database(&setup.server);
+    let sent = setup.hook.requests("/json", 1).remove(0).body;
+    let labels = json!({"alertname": "causes", "tenant": "default", "service": "postgresql",
+        "affected_service": "stock"});
+    assert_eq!(sent["alerts"][0]["labels"], labels);
+    assert_eq!(setup.hook.requests("/api/v2/alerts", 1)[0].body[0]["labels"], labels);
+
+    // 0.2.0 gives this fingerprint to the same alert.
+    let listed = setup.alerts(|all| all["alerts"][0]["labels"] == labels);
+    assert_eq!(listed["alerts"][0]["fingerprint"], "4f6e0d220c1139c0");
+
+    // The end must have the labels of the start, though the deletion erases them in the history.
+    stdout_of(&setup.server.cli(&["delete", "--query", "kind:span", "--yes"]));
+    let ended = setup.hook.requests("/json", 2).remove(1).body;
+    assert_eq!(ended["status"], "resolved");
+    assert_eq!(ended["alerts"][0]["labels"], labels);
+    let history = setup.server.get("/api/v1/alerts/history", &[]).text();
+    assert!(!history.contains(r#""affected_service":"stock""#), "{history}");
+}
+
 #[test]
 #[ignore = "needs outside clients"]
 fn alertmanager_shows_an_alert_until_it_ends() {

@@ -37,7 +37,7 @@ pub struct Alert {
     pub state: AlertState,
     /// `alertname`, `tenant`, the labels of the rule and the groups of the row.
     pub labels: BTreeMap<String, String>,
-    /// Identifies the labels.
+    /// Identifies the labels, except the `affected_service` of a cause.
     pub fingerprint: String,
     /// What the last evaluation with this alert has found.
     pub summary: String,

@@ -113,6 +113,9 @@ pub struct Cause {
     pub trend: Vec<u64>,
     /// The services that it affects, the most affected first.
     pub affected: Vec<AffectedService>,
+    /// The `service.name` with the strongest evidence. Only the labels of alerts show it.
+    #[serde(skip)]
+    pub evidence_service: String,
     /// The values that set the affected requests apart, the clearest first.
     pub fields: Vec<CauseField>,
     /// The query of the strongest evidence. For a silence, it finds the records of the service.

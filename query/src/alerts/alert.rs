@@ -9,11 +9,18 @@ use twox_hash::XxHash3_64;
 use super::rule::Labels;
 use crate::output::ui_link::page_link;
 
+/// Stands for an erased quote.
+pub(super) const ERASED: &str = "[deleted]";
+
 /// The findings with the same labels in successive evaluations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
     /// What it is about.
     pub labels: Labels,
+    /// Labels that are not part of its identity. They stay as the first finding had them, because
+    /// Alertmanager identifies an alert by all labels (`Alert.Fingerprint` in prometheus/common).
+    #[serde(default, skip_serializing_if = "Labels::is_empty")]
+    pub(super) routing_labels: Labels,
     /// The last finding in words.
     pub summary: String,
     /// The computed columns of the last finding.
@@ -91,6 +98,11 @@ impl Alert {
     /// Where the trouble began, if that is known.
     pub fn cause(&self) -> Option<&AlertCause> {
         self.evidence.as_ref()?.cause.as_ref()
+    }
+
+    /// Returns the labels that receivers and clients get.
+    pub fn all_labels(&self) -> Labels {
+        self.routing_labels.clone().into_iter().chain(self.labels.clone()).collect()
     }
 
     /// Identifies its labels: 16 hex digits.

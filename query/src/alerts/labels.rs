@@ -9,7 +9,7 @@ use twox_hash::XxHash3_64;
 
 use super::rule::{Labels, Rule, label_name};
 use crate::output::plain_text::one_line;
-use crate::response::Cause;
+use crate::response::{Cause, CulpritKind};
 
 pub(super) const VALUE_BYTES_MAX: usize = 200;
 
@@ -100,6 +100,16 @@ pub(super) fn labels_of_causes(rule: &Rule, known: &KnownAlerts, causes: &[Cause
         chosen[at] = all.find(|labels| taken.insert(labels.clone()));
     }
     chosen.into_iter().map(|labels| labels.expect("there are more labels than causes")).collect()
+}
+
+/// Returns the label `affected_service` for a cause whose `service` names no service.
+pub(super) fn routing_labels(cause: &Cause) -> Labels {
+    let is_service = cause.culprit.as_ref().is_none_or(|it| it.kind == CulpritKind::Service);
+    let affected = &cause.evidence_service;
+    if is_service || affected.is_empty() || *affected == cause.service {
+        return Labels::new();
+    }
+    Labels::from([("affected_service".to_owned(), label_value(affected))])
 }
 
 /// The share of their words that two summaries have in common. Figures change, and do not count.

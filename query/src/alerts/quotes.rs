@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 
 use needle_storage::model::{RecordId, UnixNanos};
 
-use super::alert::{Alert, AlertPage};
+use super::alert::{Alert, AlertPage, ERASED};
 use super::rule::{ROLE_LABEL, RuleText};
 use super::state::RuleState;
 
-/// Stands for an erased quote.
-const ERASED: &str = "[deleted]";
 /// A shorter quote would also be found within other words.
 const QUOTE_BYTES_MIN: usize = 3;
 /// The labels that come from the rule, beside those that it lists.
@@ -47,7 +45,7 @@ impl RuleState {
         let mut gone = Vec::from_iter(gone);
         gone.sort_by_key(|quote| std::cmp::Reverse(quote.len()));
         for alert in self.alerts.iter_mut().chain(&mut self.history) {
-            let labels = alert.labels.clone();
+            let labels = alert.all_labels();
             let identity = alert.identity();
             for text in alert.texts(&self.rule) {
                 for quote in &gone {
@@ -56,13 +54,13 @@ impl RuleState {
                     }
                 }
             }
-            if alert.labels != labels {
+            let has_erased_label = alert.all_labels() != labels;
+            if has_erased_label {
                 alert.erased_fingerprint = Some(identity);
             }
             let has_gone = |query: &str| gone.iter().any(|quote| query.contains(quote.as_str()));
             // The query of the page has the labels, perhaps with escapes.
-            if matches!(&alert.page, AlertPage::Records(it) if alert.labels != labels || has_gone(it))
-            {
+            if matches!(&alert.page, AlertPage::Records(it) if has_erased_label || has_gone(it)) {
                 alert.page = AlertPage::Table(self.rule.query.clone());
             }
             let Some(evidence) = &mut alert.evidence else { continue };
@@ -81,7 +79,7 @@ impl Alert {
     /// The labels and the values that come from the rule's table.
     fn values_of_records(&mut self, rule: &RuleText) -> impl Iterator<Item = &mut String> {
         let labels = self.labels.iter_mut().filter(|(name, _)| is_of_records(name, rule));
-        labels.chain(&mut self.values).map(|(_, value)| value)
+        labels.chain(&mut self.routing_labels).chain(&mut self.values).map(|(_, value)| value)
     }
 
     /// All texts that may quote records, but for the samples and the page.
@@ -91,6 +89,7 @@ impl Alert {
         }
         let labels = self.labels.iter_mut().filter(|(name, _)| is_of_records(name, rule));
         let mut texts = Vec::from_iter(labels.chain(&mut self.values).map(|(_, value)| value));
+        texts.extend(self.routing_labels.values_mut());
         texts.push(&mut self.summary);
         if let Some(evidence) = &mut self.evidence {
             texts.extend(&mut evidence.journey);

@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use needle_storage::model::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use super::alert::{Alert, AlertEvidence, fingerprint};
+use super::alert::{Alert, AlertEvidence, ERASED, fingerprint};
 use super::findings::{Evaluation, Finding};
+use super::labels::routing_labels;
 use super::rule::{Labels, Rule, RuleId, RuleSource, RuleText};
 
 /// The ended alerts that a rule keeps, beside those that a receiver still lacks.
@@ -77,6 +78,9 @@ impl RuleState {
             (alert.summary, alert.values, alert.page) =
                 (finding.summary, finding.values, finding.page);
             alert.labels = finding.labels;
+            if alert.routing_labels.values().any(|value| value.contains(ERASED)) {
+                alert.routing_labels = finding.cause.iter().flat_map(routing_labels).collect();
+            }
             alert.erased_fingerprint = None;
             let had_cause = alert.cause().is_some();
             alert.evidence = finding.evidence.or(alert.evidence);
@@ -158,6 +162,7 @@ impl RuleState {
 fn pending(rule: &Rule, finding: &Finding, time: UnixNanos) -> Alert {
     Alert {
         labels: finding.labels.clone(),
+        routing_labels: finding.cause.iter().flat_map(routing_labels).collect(),
         summary: String::new(),
         values: Labels::new(),
         since: time,

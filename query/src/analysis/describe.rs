@@ -73,6 +73,7 @@ pub(super) fn cause(
         has_ids: seen.any(|point| timeline.request(point).has_id()),
         trend: totals.trend.clone(),
         affected: affected(timeline, incident, totals.scale),
+        evidence_service: text(first.service),
         fields: Vec::new(),
         query: pieces[0].earlier_records.as_ref().unwrap_or(&evidence[0].query).clone(),
         comparison: pieces[0].counted.comparison.clone(),

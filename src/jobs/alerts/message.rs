@@ -52,7 +52,7 @@ impl Writer<'_> {
     /// `postableAlert` in Alertmanager's `api/v2/openapi.yaml`.
     fn alert(&self, alert: &Alert, open_end: &str) -> Value {
         json!({
-            "labels": alert.labels,
+            "labels": alert.all_labels(),
             "annotations": self.annotations(alert),
             "startsAt": alert.fired.map(time_text),
             "endsAt": alert.ended.map_or_else(|| open_end.to_owned(), time_text),
@@ -73,7 +73,7 @@ impl Writer<'_> {
             "status": status,
             "receiver": self.receiver,
             "groupLabels": alert.labels,
-            "commonLabels": alert.labels,
+            "commonLabels": one["labels"],
             "commonAnnotations": one["annotations"],
             "externalURL": self.external_url,
             "alerts": [one],
@@ -153,7 +153,7 @@ fn filled(text: &str, alert: &Alert) -> String {
         Regex::new(pattern).expect("a constant pattern")
     });
     let value = |found: &Captures<'_>| match found.get(1) {
-        Some(name) => alert.labels.get(name.as_str()).cloned().unwrap_or_default(),
+        Some(name) => alert.all_labels().remove(name.as_str()).unwrap_or_default(),
         None => Vec::from_iter(alert.values.values().map(String::as_str)).join(", "),
     };
     VARIABLE.replace_all(text, value).into_owned()

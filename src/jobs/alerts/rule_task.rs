@@ -242,7 +242,9 @@ impl RuleTask {
     fn adopt(&self, erased: RuleState) {
         let RuleState { alerts, history, .. } = self.state.send_replace(erased);
         let whole = alerts.into_iter().chain(history).filter(|alert| !alert.is_erased());
-        self.erased_labels.lock().extend(whole.map(|alert| (alert.fingerprint(), alert.labels)));
+        self.erased_labels
+            .lock()
+            .extend(whole.map(|alert| (alert.fingerprint(), alert.all_labels())));
     }
 
     /// The alerts that a receiver is to get, with the labels that it knows.

@@ -117,6 +117,7 @@ fn all(list: query::RuleList, of: fn(query::RuleState) -> Vec<query::Alert>) -> 
 /// An alert of a rule, as the API has it.
 pub(super) fn alert_of(rule: &str, alert: query::Alert) -> Alert {
     let (fingerprint, link) = (alert.fingerprint(), alert.link());
+    let labels = alert.all_labels();
     let query::AlertEvidence { samples, journey, cause, .. } = alert.evidence.unwrap_or_default();
     Alert {
         rule: rule.to_owned(),
@@ -125,7 +126,7 @@ pub(super) fn alert_of(rule: &str, alert: query::Alert) -> Alert {
             (_, None) => AlertState::Firing,
             _ => AlertState::Resolved,
         },
-        labels: alert.labels,
+        labels,
         fingerprint,
         summary: alert.summary,
         values: alert.values,
