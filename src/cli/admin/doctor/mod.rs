@@ -1,5 +1,7 @@
 //! `needle doctor`: checks this machine, the settings and the server.
 
+mod alert_rules;
+mod bucket;
 mod grpc;
 mod host;
 mod ports;
@@ -197,12 +199,15 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
     if !endpoints.is_named || (is_here && folder_holder(&settings.storage.data).is_some()) {
         findings.extend(host::disk(&settings));
     }
+    findings.extend(bucket::versioning(&settings));
     findings.push(host::clock());
     if !endpoints.is_named || is_here {
         findings.push(host::descriptors());
         findings.extend(host::memory(&settings));
     }
     findings.extend(round_trip::findings(&endpoints, roles)?);
+    let rules_client = roles.map(|_| client(&endpoints.server, round_trip::TIMEOUT)).transpose()?;
+    findings.extend(alert_rules::findings(&settings, rules_client.as_ref()));
     findings.push(set(&listed));
 
     let state = findings.iter().map(|finding| finding.state).max().unwrap_or(CheckStatus::Good);
