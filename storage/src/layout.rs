@@ -14,6 +14,8 @@ pub(crate) const UNFINISHED_COPY_FILE: &str = "unfinished-copy";
 pub(crate) const ATTEMPTS_DIR: &str = "copying";
 /// In a backup: the place that it is a copy of.
 pub(crate) const BACKUP_SOURCE_FILE: &str = "backup-source";
+/// The epochs of a data folder, a backup or a cluster.
+pub(crate) const IDENTITY_FILE: &str = "identity";
 pub(crate) const RESERVE_FILE: &str = "reserve";
 pub(crate) const ID_INDEX_DIR: &str = "_needle/ids";
 /// Where a repair keeps damaged objects, and shards whose records are elsewhere, below `_needle`.

@@ -23,7 +23,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 
-use crate::disk::{Disk, DiskFile, is_bad_medium, is_own_folder, with_suffix};
+use crate::disk::{Disk, DiskFile, is_bad_medium, is_out_of_space, is_own_folder, with_suffix};
 
 /// The suffix of unfinished files; recovery deletes them.
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
@@ -261,6 +261,12 @@ pub(crate) fn is_lost(error: &Error) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether a write has failed because the disk is full.
+pub(crate) fn is_disk_full(error: &Error) -> bool {
+    let Error::Generic { source, .. } = error else { return false };
+    source.downcast_ref::<DiskError>().is_some_and(|found| is_out_of_space(&found.error))
 }
 
 fn unsupported(operation: &str) -> Error {

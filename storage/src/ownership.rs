@@ -3,6 +3,7 @@
 //! A listing also returns the files of other people, and those of a backup or a cluster in a
 //! subfolder. So code that takes a path from a listing asks this module before it uses the file.
 
+mod identity;
 mod place;
 mod shard_name;
 mod unfinished_copy;
@@ -11,6 +12,7 @@ use chrono::{DateTime, NaiveDate};
 
 use crate::layout::SYSTEM_DIR;
 use crate::model::{Signal, Tenant, UnixNanos};
+pub(crate) use identity::Identity;
 pub(crate) use place::{NestedPlaces, Place, folders_of, is_in_nested_place};
 pub(crate) use shard_name::{COMPOUND_MARK, Rewrite, ShardName};
 pub(crate) use unfinished_copy::UnfinishedCopy;

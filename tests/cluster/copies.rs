@@ -150,7 +150,7 @@ fn interrupt(cluster: &Cluster, arguments: &[&str], request: &'static str) {
 }
 
 #[track_caller]
-fn assert_refused(output: &Output, reason: &str) {
+pub(crate) fn assert_refused(output: &Output, reason: &str) {
     let is_named = String::from_utf8_lossy(&output.stderr).contains(reason);
     assert!(is_named && output.status.code() == Some(78), "{output:?}");
 }

@@ -218,7 +218,7 @@ fn empty_data_folder() -> PathBuf {
 }
 
 /// Copies a folder with its owner and permissions.
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     stdout_of(&run(Command::new("cp").arg("-Rp").args([from, to])));
 }
 

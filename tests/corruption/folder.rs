@@ -76,7 +76,8 @@ impl Original {
         let files: BTreeMap<String, Vec<u8>> = files
             .into_iter()
             .filter(|(path, _)| {
-                !path.ends_with("-shm") && !path.ends_with("lock") && !path.ends_with("reserve")
+                // No record depends on these.
+                !["-shm", "lock", "reserve", "identity"].iter().any(|name| path.ends_with(name))
             })
             .collect();
         assert_eq!(files.iter().find(|(_, bytes)| bytes.is_empty()), None, "nothing to damage");

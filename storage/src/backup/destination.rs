@@ -20,7 +20,7 @@ use crate::local_object_store::TEMPORARY_SUFFIX;
 use crate::memtable::MemBatch;
 use crate::metadata::{Document, DocumentKey, MetadataStore};
 use crate::model::{Signal, Tenant, UnixNanos};
-use crate::ownership::{UnfinishedCopy, shard_name};
+use crate::ownership::{Identity, UnfinishedCopy, shard_name};
 use crate::shard::{FlushIdSet, ShardMeta, verify_checksums};
 use crate::side_by_side;
 use crate::store::cluster::{ClusterAdmin, NewContents};
@@ -51,6 +51,10 @@ impl Destination {
             CopyCommand::Update => earlier::read(&target.objects, &target.place, copy, contents)?,
             _ => None,
         };
+        let is_backup = matches!(command, CopyCommand::Backup | CopyCommand::Update);
+        if is_backup && earlier.is_none() {
+            earlier::refuse_unfinished_of_other(&target.objects, &target.place, copy, contents)?;
+        }
         let mut attempt = target.take(copy, earlier.is_some())?;
         let earlier = earlier.map(|Contents { shards, documents, .. }| {
             (HashMap::from_iter(shards.into_iter().map(|it| (it.path.clone(), it))), documents)
@@ -58,7 +62,6 @@ impl Destination {
         if let Some((shards, _)) = &earlier {
             attempt.announce(shards.keys().cloned().collect())?;
         }
-        let is_backup = matches!(command, CopyCommand::Backup | CopyCommand::Update);
         Ok(Destination { attempt, target, source: is_backup.then(|| copy.source.clone()), earlier })
     }
 
@@ -76,6 +79,7 @@ impl Destination {
         }
         let mut missing = self.prepare(&contents.shards)?;
         self.require_tokens(&contents.documents)?;
+        self.write_identity(&contents)?;
         // The smallest first, because a running server merges them soon.
         missing.sort_by_key(|shard| shard.bytes);
         // A shard of the earlier backup is replaced when the others have its records.
@@ -182,6 +186,17 @@ impl Destination {
             }
             _ => self.put(system_path(&tokens.key.path()), tokens.content.clone().into()),
         }
+    }
+
+    /// Writes the identity of the source. It comes before the first shard, so that no other source
+    /// continues an interrupted copy.
+    fn write_identity(&mut self, contents: &Contents) -> Result<(), OpenError> {
+        let mut identity = contents.identity.clone();
+        match self.target.kind {
+            Kind::Cluster(_) => identity.begin_epoch(contents.record_end()),
+            Kind::Folder { .. } | Kind::Objects { .. } => identity.truncate(contents.record_end()),
+        }
+        self.put(Identity::path(), identity.to_bytes().into())
     }
 
     fn announce(&mut self, shards: &[ShardMeta]) -> Result<(), OpenError> {

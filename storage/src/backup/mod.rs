@@ -19,7 +19,7 @@ use crate::catalog::{Checkpoint, Tombstone};
 use crate::compaction::ShardName;
 use crate::metadata::Document;
 use crate::model::RecordId;
-use crate::ownership::{Place, UnfinishedCopy};
+use crate::ownership::{Identity, Place, UnfinishedCopy};
 use crate::retention::Retention;
 use crate::shard::ShardMeta;
 use crate::store::cluster::{ClusterAdmin, ClusterSettings, ObjectsAt, unlisted};
@@ -116,6 +116,16 @@ struct Contents {
     /// They are read before the records, because they may say what is stored, as the offsets of
     /// Kafka do.
     documents: Vec<Document>,
+    /// It is read after the records, so it has the epoch of each.
+    identity: Identity,
+}
+
+impl Contents {
+    /// The id after that of the last record, which may be in the log.
+    fn record_end(&self) -> RecordId {
+        let ends = self.unflushed.iter().map(|(frame, _)| frame.record_next());
+        ends.fold(checkpoint(self).next_record, Ord::max)
+    }
 }
 
 /// Copies every record that was acknowledged before this call to a place that has none. Until the

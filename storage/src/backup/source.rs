@@ -20,7 +20,7 @@ use crate::memtable::LogObject;
 use crate::metadata::{
     Document, DocumentKey, FolderMetadata, MetadataError, MetadataStore as _, copy,
 };
-use crate::ownership::{ShardName, shard_name};
+use crate::ownership::{Identity, ShardName, shard_name};
 use crate::shard::ShardMeta;
 use crate::side_by_side;
 use crate::store::cluster::log_object::{self, Decoders};
@@ -70,6 +70,7 @@ pub(super) fn of_cluster(
         retention: cluster.catalog.retention()?,
         next_record: state.next_record,
         documents,
+        identity: Identity::read(&cluster.objects)?,
     })
 }
 
@@ -90,7 +91,7 @@ pub(super) fn catalog_of_backup(objects: &dyn ObjectStore) -> Result<Option<Cont
     let folder = tempfile::tempdir().map_err(unusable("write to", std::env::temp_dir()))?;
     block_on(objects_in(folder.path()).put(&CATALOG_FILE.into(), catalog.into()))?;
     let catalog = SqliteCatalog::open(&folder.path().join(CATALOG_FILE))?;
-    of_catalog(&catalog, copy::documents_in(objects)?).map(Some)
+    of_catalog(&catalog, objects, copy::documents_in(objects)?).map(Some)
 }
 
 pub(super) fn of_folder(
@@ -113,7 +114,7 @@ pub(super) fn of_folder(
     let catalog =
         if is_live { SqliteCatalog::open(&own.join(CATALOG_FILE))? } else { copy.open()? };
     catalog.begin_reading()?;
-    let mut contents = of_catalog(&catalog, documents)?;
+    let mut contents = of_catalog(&catalog, &objects_in(folder), documents)?;
     let first = catalog.checkpoint()?.flushed.next();
     frames = frames.split_off(&first);
     let path = own.join(POSTPONED_DIR);
@@ -191,7 +192,11 @@ fn frames_in(folder: &Path) -> Result<BTreeMap<SeqNo, Frame>, OpenError> {
     Ok(frames)
 }
 
-fn of_catalog(catalog: &SqliteCatalog, documents: Vec<Document>) -> Result<Contents, OpenError> {
+fn of_catalog(
+    catalog: &SqliteCatalog,
+    objects: &dyn ObjectStore,
+    documents: Vec<Document>,
+) -> Result<Contents, OpenError> {
     Ok(Contents {
         shards: catalog.shards()?,
         unflushed: Vec::new(),
@@ -200,6 +205,7 @@ fn of_catalog(catalog: &SqliteCatalog, documents: Vec<Document>) -> Result<Conte
         retention: catalog.retention()?,
         next_record: catalog.checkpoint()?.next_record,
         documents,
+        identity: Identity::read(objects)?,
     })
 }
 

@@ -25,7 +25,7 @@ use crate::disk::{Disk, LocalDisk, is_bad_medium};
 use crate::id_index::VerifiedRuns;
 use crate::layout::{CATALOG_FILE, ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::{DurableLocalStore, spell_as_known};
-use crate::ownership::{shard_name, system_name};
+use crate::ownership::{Identity, shard_name, system_name};
 use crate::read::snapshot::Summarizer;
 use crate::shard::ShardMeta;
 use crate::store::open::{OpenError, lock_for_reading, refuse_unfinished_copy};
@@ -152,6 +152,7 @@ pub fn check(folder: &Path, summarizer: Option<Summarizer>) -> Result<CheckRepor
     let id_index = check.id_index();
     check.log(catalog.as_ref().map(|catalog| catalog.checkpoint));
     check.postponed_frames();
+    check.identity();
     check.shards(catalog.as_ref(), id_index.as_ref(), &listed);
     Ok(check.report)
 }
@@ -223,6 +224,18 @@ impl Check<'_> {
                 Ok(None)
             }
             Err(error) => Err(error.into()),
+        }
+    }
+
+    fn identity(&mut self) {
+        match Identity::read_intact(&self.objects) {
+            Ok(Some(_)) => {}
+            Ok(None) => self.report.note(
+                Identity::path(),
+                "is damaged, so `needle backup --update` may refuse; no record is affected",
+                "delete it, and make a new backup in an empty destination",
+            ),
+            Err(error) => self.report.not_read(Identity::path(), error, false, LET_READ),
         }
     }
 

@@ -24,11 +24,14 @@ use crate::id_index::{IdIndexError, MeteredIdIndex};
 use crate::layout::{
     BACKUP_SOURCE_FILE, CATALOG_FILE, POSTPONED_DIR, RESERVE_FILE, SYSTEM_DIR, WAL_DIR,
 };
-use crate::local_object_store::{DurableLocalStore, TEMPORARY_SUFFIX, spell_as_known};
+use crate::local_object_store::{
+    DurableLocalStore, TEMPORARY_SUFFIX, is_disk_full, spell_as_known,
+};
 use crate::memtable::{DataGap, ShardList, StoreState};
+use crate::metadata::FolderMetadata;
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
-use crate::ownership::{UnfinishedCopy, shard_name};
+use crate::ownership::{Identity, UnfinishedCopy, shard_name};
 use crate::read::snapshot::Summarizer;
 use crate::settings::{Durability, StoreSettings};
 use crate::shard::{LineColumns, ShardMeta};
@@ -232,8 +235,11 @@ pub(crate) fn recover(
         remove_leftovers(&shard_writer, &state.shards, &replaced, frames, &state.postponed)?;
     state.unreadable.extend(unreadable(&unlisted, &log.report)?);
     note(&log.report, metrics);
+    begin_epoch(&shard_writer.objects, state.next_record)?;
     let is_empty = state.shards.is_empty() && log.first.is_none();
-    let retention = RetentionGuard::open(shard_writer.catalog.as_ref(), settings, is_empty, true)?;
+    let documents = Arc::new(FolderMetadata::of(&settings.data));
+    let retention =
+        RetentionGuard::open(shard_writer.catalog.as_ref(), documents, settings, is_empty, true)?;
     let since = shard_writer.clock.monotonic();
     let garbage = replaced.into_iter().map(|path| ObsoleteFile::left(path, since)).collect();
     let reserve =
@@ -488,6 +494,20 @@ fn end_backup(disk: &dyn Disk, own: &std::path::Path) -> Result<(), OpenError> {
     let removed = crate::disk::exists(disk, &path)
         .and_then(|exists| if exists { disk.remove(&path) } else { Ok(()) });
     removed.map_err(|error| OpenError::Unusable { action: "delete", path, error })
+}
+
+/// Gives the records of this start an epoch of their own. The file is replaced in one step.
+fn begin_epoch(objects: &dyn ObjectStore, next_record: RecordId) -> Result<(), OpenError> {
+    let mut identity = Identity::read(objects)?;
+    identity.begin_epoch(next_record);
+    match block_on(objects.put(&Identity::path().into(), identity.to_bytes().into())) {
+        // Only a server that starts can free space. Its records continue the last epoch.
+        Err(error) if is_disk_full(&error) => {
+            tracing::warn!(%error, "the identity of the data folder does not record this start");
+            Ok(())
+        }
+        written => Ok(written.map(drop)?),
+    }
 }
 
 /// Shards that are not in the catalog.

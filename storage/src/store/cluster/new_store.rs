@@ -3,16 +3,18 @@
 
 use futures::TryStreamExt as _;
 use futures::executor::block_on;
-use object_store::{ObjectMeta, ObjectStore};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutOptions};
 
 use super::admin::{ClusterAdmin, ObjectsAt};
 use super::lineage::Marker;
 use super::metrics::ObjectRequests;
 use super::network::Network;
+use super::objects::create::Replace;
 use super::postgres::history::stop_writes_if;
 use super::{objects, outage};
 use crate::layout::{CATALOG_FILE, LINEAGE_DIR};
-use crate::ownership::{Place, shard_name, system_name};
+use crate::model::RecordId;
+use crate::ownership::{Identity, Place, shard_name, system_name};
 use crate::store::open::OpenError;
 
 const STORE_IN_USE: &str = "the object store has a data folder or a backup: give an empty prefix \
@@ -55,6 +57,7 @@ impl ClusterAdmin {
         }
         let unused = require_unused(&self.objects, &self.settings.store, &self.network);
         unused.map_err(|error| outage::of_store(&error))?.map_err(OpenError::Cluster)?;
+        self.create_identity().map_err(|error| outage::of_store(&error))?;
         // Nodes that start at the same time write the same marker.
         match block_on(own.write(&self.objects)) {
             Err(error) if !markers().is_ok_and(|found| found.contains(&own)) => {
@@ -62,6 +65,27 @@ impl ClusterAdmin {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Gives a new cluster its identity, unless a node that starts at the same time is faster.
+    fn create_identity(&self) -> object_store::Result<()> {
+        let mut identity = Identity::default();
+        identity.begin_epoch(RecordId(1));
+        let path = Identity::path().into();
+        match block_on(self.objects.put(&path, identity.to_bytes().into())) {
+            Err(error) if block_on(self.objects.head(&path)).is_err() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Gives the records from this id on an epoch of their own.
+    pub(super) fn begin_epoch(&self, next_record: RecordId) -> object_store::Result<()> {
+        let mut identity = Identity::read(&self.objects)?;
+        identity.begin_epoch(next_record);
+        let mut options = PutOptions::from(PutMode::Overwrite);
+        options.extensions.insert(Replace);
+        let path = Identity::path().into();
+        block_on(self.objects.put_opts(&path, identity.to_bytes().into(), options)).map(drop)
     }
 
     /// Stops the nodes of a cluster that has never held a record until [`ClusterAdmin::install`]:

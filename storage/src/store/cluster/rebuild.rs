@@ -146,6 +146,11 @@ impl<'a> Rebuild<'a> {
         ));
         self.require_tokens_if_unknown(new)?;
         if !self.dry_run {
+            // An empty database cannot tell whether the store is an old copy. A backup may have
+            // records that it lacks.
+            if self.cluster.catalog.is_new()? {
+                self.cluster.begin_epoch(end_of_found_records(new))?;
+            }
             self.cluster.install(new)?;
         }
         let lengths: HashMap<&str, u64> =
@@ -241,6 +246,14 @@ fn complete(new: &mut NewContents, listed: &[ObjectMeta]) {
     let unused = ends.fold(new.next_record.0, Ord::max);
     new.next_record = RecordId(unused + SKIPPED_RECORDS);
     new.skipped_records.push([unused, new.next_record.0]);
+}
+
+/// The id after the last one that the lost catalog can have given to the records of a completed
+/// plan.
+fn end_of_found_records(new: &NewContents) -> RecordId {
+    let frames = new.new_log_objects.iter().flat_map(|(_, frames)| frames);
+    let relisted: u64 = frames.map(|frame| u64::from(frame.record_count)).sum();
+    RecordId(new.next_record.0 - SKIPPED_RECORDS + relisted)
 }
 
 /// The number that the catalog gave to an object: that of a claim, a merge or a run.

@@ -30,7 +30,7 @@ pub(super) fn transfer_time(bytes: usize) -> Duration {
     Duration::from_secs_f64(bytes as f64 / BYTES_PER_SECOND_MIN)
 }
 
-/// Among the extensions of a write: it may replace an object. Only a copy does that.
+/// Among the extensions of a write: it may replace an object. Only copies and repairs do that.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Replace;
 
