@@ -63,7 +63,9 @@ pub use read::templates::{
     operation_of, readable, short_message, split, template_of, unwrapped, without_head,
 };
 pub use repair::{RepairOptions, RepairReport, repair, repair_cluster};
-pub use retention::{Retention, RuleName, ServiceRetention, TenantRetention};
+pub use retention::{
+    Retention, RuleName, ServiceNames, ServiceRetention, TenantRetention, sender_of,
+};
 pub use settings::{Durability, StoreSettings};
 pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;
@@ -72,12 +74,14 @@ pub use store::cluster::address_warning::ADDRESS_WARNING_TARGET;
 #[doc(hidden)]
 pub use store::cluster::contract;
 pub use store::cluster::{
-    AccessRecord, AwsCredentialProvider, ClusterAccess, ClusterReport, ClusterSettings, Membership,
-    NodeReport, NodeRoles, PeerCertificates, PeerPem, PeerSettings, RoleError, SCAN_HEARTBEAT,
-    UnjournalledChange, aws_credentials, catalog_without_password, cluster_metadata,
+    AccessRecord, AwsCredentialProvider, BucketVersioning, ClusterAccess, ClusterReport,
+    ClusterSettings, Membership, NodeReport, NodeRoles, PeerCertificates, PeerPem, PeerSettings,
+    RoleError, SCAN_HEARTBEAT, UnjournalledChange, aws_credentials, catalog_without_password,
+    cluster_metadata,
 };
-pub use store::dead_letter::UnreadableMessage;
+pub use store::dead_letter::{DeadLetter, UnreadableMessage};
 pub use store::delete::{DeletedRecords, DeletionResult};
+pub use store::deleted_ranges::{DeletedRanges, RepeatedRequest};
 pub use store::maintenance::{ExpiringRecords, RetentionChange};
 pub use store::open::OpenError;
 pub use store::write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};

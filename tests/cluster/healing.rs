@@ -177,7 +177,9 @@ fn a_catalog_that_was_moved_by_a_dump_finds_every_id_also_beyond_32_bits() {
     };
     let node = cluster.node("all");
     flush_orders(&node, 0..3);
-    cluster.postgres.sql("update needle.counters set issued = issued + 4294967290");
+    cluster
+        .postgres
+        .sql("update needle.counters set issued = issued + 4294967290 where name <> 'journalled'");
     flush_orders(&node, 3..8);
     drop(node);
     // Logical replication copies tables, and nothing else.

@@ -2,7 +2,8 @@ locals {
   prefix = "records"
 }
 
-# No versioning: it would keep the records that somebody has deleted on purpose.
+# No versioning: it would keep the records that somebody has deleted on purpose. If you turn it on,
+# add the rule of "Versioned buckets" in docs/cluster.md to the lifecycle configuration below.
 resource "aws_s3_bucket" "records" {
   bucket_prefix = "${var.name}-"
   force_destroy = !var.deletion_protection
@@ -27,7 +28,7 @@ resource "aws_s3_bucket_server_side_encryption_configuration" "records" {
   }
 }
 
-# Nothing expires here: the index nodes apply the retention. A killed one leaves parts behind.
+# No current object expires: the index nodes apply the retention. A killed one leaves parts behind.
 resource "aws_s3_bucket_lifecycle_configuration" "records" {
   bucket = aws_s3_bucket.records.id
 

@@ -17,7 +17,9 @@ use crate::layout::{ID_INDEX_DIR, SYSTEM_DIR};
 use crate::local_object_store::is_lost;
 use crate::memtable::LogObject;
 use crate::read::snapshot::Summarizer;
-use crate::store::cluster::{ClusterAdmin, ClusterSettings, JournalError, log_object, unlisted};
+use crate::store::cluster::{
+    BucketVersioning, ClusterAdmin, ClusterSettings, JournalError, log_object, unlisted,
+};
 use crate::store::open::OpenError;
 use crate::wal::Frame;
 
@@ -62,6 +64,10 @@ pub fn check_cluster(
         match cluster.journal.read() {
             Err(JournalError::Damaged { path, found }) => check.report.damage(path, found, REPAIR),
             journal => drop(journal?),
+        }
+        check.identity();
+        if BucketVersioning::read(&cluster.objects, &settings.store)? == BucketVersioning::Enabled {
+            check.report.note("bucket", BucketVersioning::EFFECT, BucketVersioning::REMEDY);
         }
         Ok(check.report)
     })

@@ -66,6 +66,7 @@ impl ClusterAccess {
         // A token may be created before the first start.
         access.0.begin_if_new().map_err(text)?;
         access.0.catalog_loss().map_err(text)?;
+        access.0.refuse_old_copy().map_err(|error| error.to_string())?;
         Ok(access)
     }
 

@@ -54,10 +54,11 @@ pub(crate) struct ClusterAdmin {
 }
 
 impl ClusterAdmin {
-    /// Fails if the cluster is an unfinished copy.
+    /// Fails if the cluster is an unfinished copy, or if its object store is an old one.
     pub(crate) fn connect(settings: &ClusterSettings) -> Result<ClusterAdmin, OpenError> {
         let cluster = ClusterAdmin::connect_to_fill(settings)?;
         refuse_unfinished_copy(&cluster.objects, &Place::of_address(&settings.store))?;
+        cluster.refuse_old_copy()?;
         Ok(cluster)
     }
 
@@ -199,7 +200,7 @@ impl ClusterAdmin {
     }
 
     /// The last commit in the journal; none if there is no journal, or if it is damaged.
-    fn journalled_commit(&self) -> Result<Option<CommitId>, JournalError> {
+    pub(super) fn journalled_commit(&self) -> Result<Option<CommitId>, JournalError> {
         match self.journal.last_commit() {
             Err(JournalError::Damaged { .. }) => Ok(None),
             commit => commit,
@@ -297,6 +298,9 @@ impl ClusterAdmin {
 
 impl From<JournalError> for OpenError {
     fn from(error: JournalError) -> OpenError {
-        OpenError::Catalog(error.to_string())
+        match error {
+            JournalError::OldCopy(_) => OpenError::Cluster(error.to_string()),
+            _ => OpenError::Catalog(error.to_string()),
+        }
     }
 }

@@ -4,7 +4,7 @@
 //! (`journal/rival.rs`), so it stops no nodes that run on another database.
 
 use std::sync::{Arc, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Node;
 use super::admin::ClusterAdmin;
@@ -49,11 +49,20 @@ impl Node {
         let interval = self.settings.journal_interval();
         let due_after = if self.settings.roles.index { interval } else { interval * 5 / 4 };
         let mut reported = None;
+        let mut compared_at = None::<Instant>;
         while !store.is_closing() {
+            // A node may add no entry for long, and may have started while its store was away.
+            let is_comparison_due = self.journal.refusal().is_some()
+                || compared_at.is_none_or(|time| time.elapsed() >= self.settings.lease());
             let outcome = match self.catalog.database.recent_head(CALL_TIMEOUT) {
                 Some(head) if head.is_lost => self.admin.heal(Standing::Member),
                 Some(head) if head.journal_age >= due_after => {
                     self.journal.beat().map_err(OpenError::from)
+                }
+                Some(_) if is_comparison_due => {
+                    let compared = self.journal.require_not_behind();
+                    compared_at = compared.is_ok().then(Instant::now);
+                    compared.map_err(OpenError::from)
                 }
                 _ => Ok(()),
             };
@@ -76,6 +85,7 @@ impl ClusterAdmin {
     /// An error says why the catalog stays stopped.
     pub(super) fn heal(&self, standing: Standing) -> Result<(), OpenError> {
         refuse_unfinished_copy(&self.objects, &Place::of_address(&self.settings.store))?;
+        self.journal.require_not_behind()?;
         if self.silent_entry(standing)?.is_none() {
             return Ok(());
         }

@@ -46,6 +46,8 @@ mod requests;
 mod scan_peers;
 mod session;
 mod settings;
+mod store_copy;
+mod versioning;
 
 use std::fmt;
 use std::sync::Arc;
@@ -99,6 +101,8 @@ pub use scan_peers::SCAN_HEARTBEAT;
 use session::Session;
 pub use session::{ClusterReport, NodeReport};
 pub use settings::{ClusterSettings, NodeRoles, RoleError};
+use store_copy::AddressUse;
+pub use versioning::BucketVersioning;
 
 /// How long a starting node waits for the object store.
 const START_TIMEOUT: Duration = Duration::from_secs(8);
@@ -257,9 +261,10 @@ fn check_lineage(cluster: &ClusterAdmin) -> Result<String, OpenError> {
     };
     // After the listing, so that no marker is newer.
     let (own, is_lost) = catalog.marker().map_err(OpenError::of_joining)?;
+    let address_use = cluster.address_use().map_err(OpenError::of_joining)?;
     match listed.map(|mut markers| markers.pop()) {
-        Err(reason) if own.version == 0 => return Err(reason),
-        // A node may start during an outage.
+        Err(reason) if own.version == 0 || address_use == AddressUse::New => return Err(reason),
+        // A node may start during an outage of the store that the nodes have used.
         Err(reason) => {
             tracing::warn!("{reason}");
             return Ok(own.lineage);
@@ -280,11 +285,27 @@ fn check_lineage(cluster: &ClusterAdmin) -> Result<String, OpenError> {
         }
         Ok(Some(_)) => {}
     }
+
+    // Before anything is written to the store, or concluded from its journal.
+    let proof = match cluster.prove_address(address_use) {
+        Ok(proof) => Some(proof),
+        Err(error @ JournalError::OldCopy(_)) => return Err(error.into()),
+        Err(JournalError::Catalog(error)) => return Err(OpenError::of_joining(error)),
+        Err(error) if address_use == AddressUse::New => {
+            return Err(OpenError::Unavailable(error.to_string()));
+        }
+        // The verification reports it.
+        Err(_) => None,
+    };
+
     // If the catalog lacks the journal's last commit, it opens no session from now on.
     match journal.verify() {
         Ok(()) | Err(JournalError::Catalog(_)) => {}
         Err(error) => tracing::warn!("{error}"),
     }
     cluster.take_over()?;
+    if let Some(proof) = proof {
+        cluster.record_address(proof).map_err(OpenError::of_joining)?;
+    }
     Ok(own.lineage)
 }

@@ -62,7 +62,8 @@ impl Mode for Node {
     }
 
     fn refusal(&self, store: &StoreInner) -> Option<AppendError> {
-        self.backlog_refusal(store)
+        let old_copy = self.journal.refusal().map(|error| AppendError::Disk(error.to_string()));
+        old_copy.or_else(|| self.backlog_refusal(store))
     }
 
     fn commit_all(&self, store: &StoreInner) {
@@ -83,7 +84,8 @@ impl Mode for Node {
 
     fn stop_reason(&self) -> Option<String> {
         let is_stopped = self.catalog.database.is_stopped();
-        is_stopped.then(|| self.catalog.failed(CallError::Stopped).to_string())
+        let stopped = is_stopped.then(|| self.catalog.failed(CallError::Stopped).to_string());
+        self.journal.refusal().map(|error| error.to_string()).or(stopped)
     }
 
     fn claim(&self, _store: &StoreInner, names: &[&str]) -> Result<Claimed, CatalogError> {
@@ -102,7 +104,7 @@ impl Mode for Node {
     fn begin_maintenance(&self, round: &mut MaintenanceRound<'_>) -> bool {
         self.follow_now(round.store);
         // After a repair, an outdated copy may have shards of lost commits.
-        if round.store.state.read().outdated.is_some() {
+        if round.store.state.read().outdated.is_some() || self.journal.refusal().is_some() {
             return false;
         }
         round.requested_at = *self.follower.merge_wanted.lock();

@@ -11,6 +11,9 @@
 //! - An entry is created only if its number is free. So the journal has one history, also if two
 //!   servers act as the primary.
 //!
+//! The catalog notes the version that the journal has reached. A journal below it is in an old copy
+//! of the object store. Nothing is added to it, and no catalog is stopped or rebuilt because of it.
+//!
 //! A repair first adds a *fence*: an entry without changes, whose commit is in no history yet. It
 //! stops the nodes of every other catalog from deleting, for example those of an old primary.
 
@@ -19,6 +22,7 @@ mod rival;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
@@ -65,6 +69,18 @@ pub(crate) enum JournalError {
     Rival,
     #[error("other nodes keep adding to the journal of the catalog: retry")]
     Overtaken,
+    #[error(
+        "the object store is an old or incomplete copy ({0}): give the --store that the nodes have \
+         used, or stop all nodes and copy it again; if it is lost, see \"Move the bucket\" in \
+         docs/cluster.md"
+    )]
+    OldCopy(String),
+}
+
+impl JournalError {
+    fn behind_catalog() -> JournalError {
+        JournalError::OldCopy("its journal is behind the catalog".to_owned())
+    }
 }
 
 /// What a writer knows of the newest entry.
@@ -126,6 +142,8 @@ pub(crate) struct Journal {
     last_seen: Mutex<Option<Newest>>,
     /// One thread adds an entry at a time, which mostly has the changes of the others too.
     appending: Mutex<()>,
+    /// Whether the last comparison has found the journal behind the catalog.
+    is_behind: AtomicBool,
 }
 
 impl Journal {
@@ -141,6 +159,7 @@ impl Journal {
             silence,
             last_seen: Mutex::default(),
             appending: Mutex::default(),
+            is_behind: AtomicBool::new(false),
         }
     }
 
@@ -182,6 +201,26 @@ impl Journal {
             Some(newest) => self.require_in_history(&newest),
             None => self.write().map(drop),
         })
+    }
+
+    /// Fails if the catalog has added later entries than the newest one. A missing or damaged
+    /// journal shows nothing.
+    pub(super) fn require_not_behind(&self) -> Result<(), JournalError> {
+        retry(|| match self.newest(&self.list()?) {
+            Ok(Some(newest)) => self.is_in_history(&newest).map(drop),
+            Ok(None) | Err(JournalError::Damaged { .. }) => Ok(()),
+            Err(error) => Err(error),
+        })
+    }
+
+    /// Why this process must not write to the object store, as far as it knows. It does not block.
+    pub(super) fn refusal(&self) -> Option<JournalError> {
+        self.is_behind.load(Ordering::Relaxed).then(JournalError::behind_catalog)
+    }
+
+    /// The number of the newest entry; none if there is no journal.
+    pub(super) fn last_number(&self) -> Result<Option<u64>, JournalError> {
+        Ok(self.list()?.into_keys().next_back())
     }
 
     /// The commit of the newest entry; none if there is no journal.
@@ -279,9 +318,10 @@ impl Journal {
         let version = written.commit.version;
         block_on(self.objects.put(&path(number), bytes.into()))?;
         *self.last_seen.lock() = Some(written);
-        let noting =
-            "update recovery set journalled = now(), watched_entry = null, rival_entries = 0";
-        self.catalog.transaction(async |connection| connection.run(noting).await)?;
+        let noting = "with noted as (insert into counters values ('journalled', $1)
+                on conflict (name) do update set issued = $1 where counters.issued < $1)
+            update recovery set journalled = now(), watched_entry = null, rival_entries = 0";
+        self.catalog.transaction(async |it| it.query(noting, &[&(version as i64)]).await)?;
         Ok(version)
     }
 
@@ -335,15 +375,35 @@ impl Journal {
     }
 
     fn require_in_history(&self, newest: &Newest) -> Result<(), JournalError> {
-        if self.catalog.has_commit(newest.commit)? {
+        if self.is_in_history(newest)? {
             return Ok(());
-        }
-        // A repair may have replaced the history since this entry was the newest.
-        if self.list()?.keys().last() != Some(&newest.number) {
-            return Err(JournalError::Overtaken);
         }
         let is_stopped = self.catalog.stop_writes_without(newest.commit)?;
         if is_stopped { Err(self.catalog.failed(CallError::Stopped).into()) } else { Ok(()) }
+    }
+
+    /// Whether the catalog has the commit of the newest entry. Fails if the journal is behind.
+    fn is_in_history(&self, newest: &Newest) -> Result<bool, JournalError> {
+        // Nodes of 0.2.0 note no version, but they forget only history that the journal has passed.
+        // A fence has a negative stamp, and may be in no history.
+        let comparing = "select is_known, coalesce(
+                $1 < (select issued from counters where name = 'journalled'),
+                $1 < history_from and not is_known and $2 >= 0)
+            from head, (select exists (select from history where version = $1 and stamp = $2))
+                as found (is_known)";
+        let version = newest.commit.version as i64;
+        let stamp = newest.commit.stamp;
+        let row =
+            self.catalog.transaction(async |it| it.one(comparing, &[&version, &stamp]).await)?;
+        let is_known: bool = row.get(0);
+        let is_behind: bool = row.get(1);
+
+        // A node or a repair may have gone on since this entry was the newest.
+        if (is_behind || !is_known) && self.last_number()? != Some(newest.number) {
+            return Err(JournalError::Overtaken);
+        }
+        self.is_behind.store(is_behind, Ordering::Relaxed);
+        if is_behind { Err(JournalError::behind_catalog()) } else { Ok(is_known) }
     }
 
     /// The length of each entry, by its number.
@@ -411,7 +471,7 @@ fn damaged(number: u64, found: impl ToString) -> JournalError {
     JournalError::Damaged { path: path(number), found: found.to_string() }
 }
 
-fn folder() -> Path {
+pub(super) fn folder() -> Path {
     Path::from_iter([SYSTEM_DIR, "journal"])
 }
 

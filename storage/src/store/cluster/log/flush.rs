@@ -64,7 +64,8 @@ impl Node {
             age_max: Duration::from_millis(store.settings.flush_interval_ms),
             bytes_max: store.settings.flush_bytes as u64,
         };
-        if store.is_closing() || self.follower.due(rule, &HashSet::new()).is_empty() {
+        let may_write = !store.is_closing() && self.journal.refusal().is_none();
+        if !may_write || self.follower.due(rule, &HashSet::new()).is_empty() {
             return Ok(false);
         }
         let mut claimed = self.catalog.claimed_log_objects(self.work_term())?;
