@@ -22,6 +22,10 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
         "now" => return Ok(now.timestamp()),
         "noon" => return parse_time("12:00", now),
         "midnight" => return parse_time("00:00", now),
+        // As in journalctl (systemd.time(7), "Parsing Timestamps").
+        "today" => return Ok(now.start_of_day()?.timestamp()),
+        "yesterday" => return Ok(now.yesterday()?.start_of_day()?.timestamp()),
+        "tomorrow" => return Ok(now.tomorrow()?.start_of_day()?.timestamp()),
         _ => {}
     }
     if let Some(epoch) = epoch(text) {
@@ -242,7 +246,9 @@ mod tests {
             ("2018", "2017-12-31T23:00:00Z"),
             ("noon", "2026-11-19T11:00:00Z"),
             ("midnight", "2026-11-19T23:00:00Z"),
-            ("today", "2026-11-20T08:30:00Z"),
+            ("today", "2026-11-19T23:00:00Z"),
+            ("Yesterday", "2026-11-18T23:00:00Z"),
+            ("tomorrow", "2026-11-20T23:00:00Z"),
             ("yesterday 14:00", "2026-11-19T13:00:00Z"),
             ("today 09:15", "2026-11-20T08:15:00Z"),
             ("friday 10:00", "2026-11-13T09:00:00Z"),
