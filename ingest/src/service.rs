@@ -7,7 +7,7 @@ use ::http::Extensions;
 use needle_storage::model::{Signal, Tenant};
 use needle_storage::{
     AccountLabels, AppendError, InFlightRecords, PreparedWrite, RawRequest, RecordAccounting,
-    Store, WriteRequest, WriteResult,
+    RepeatedRequest, Store, WriteRequest, WriteResult,
 };
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
@@ -58,6 +58,16 @@ enum PreparedBatch {
     Store(Box<PreparedWrite>),
     #[cfg(test)]
     Memory(Box<WriteRequest>),
+}
+
+impl PreparedBatch {
+    fn as_repeat(&self) -> Option<RepeatedRequest> {
+        match self {
+            PreparedBatch::Store(prepared) => prepared.as_repeat(),
+            #[cfg(test)]
+            PreparedBatch::Memory(_) => None,
+        }
+    }
 }
 
 impl WriteTarget {
@@ -161,7 +171,9 @@ pub(crate) struct ExportResult {
     pub(crate) accepted: usize,
     /// How many of the accepted records an equal request had stored before.
     pub(crate) repeats: usize,
-    /// How many of them a drop rule has matched.
+    /// How many of the repeats may have been deleted since.
+    pub(crate) deleted: usize,
+    /// How many of the accepted records a drop rule has matched.
     pub(crate) dropped: usize,
     pub(crate) rejections: Rejections,
     /// A warning for the client although its records were stored, or an empty string.
@@ -299,6 +311,7 @@ impl Ingest {
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
         self.inner.target.check_accepting()?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
+        let has_key = idempotency_key.is_some();
         let DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready } =
             self.decode(request, idempotency_key).await?;
         metrics.requests.get_or_create(&source).inc();
@@ -314,6 +327,8 @@ impl Ingest {
         let dropped = outcome.dropped.iter().sum();
         entry.dropped(dropped);
         metrics.count_policy(&self.settings().policy, &outcome);
+        // Only a sender that chooses its keys can have deleted records stored again.
+        let repeat = ready.as_ref().filter(|_| has_key).and_then(PreparedBatch::as_repeat);
         let written = match ready {
             Some(ready) => self.inner.target.append(ready, entry).await,
             None => Ok(WriteResult { stored: 0, deduplicated: 0 }),
@@ -322,11 +337,18 @@ impl Ingest {
             self.inner.decoder.open_records.restore(replaced);
         }
         let WriteResult { stored, deduplicated: repeats } = written?;
+        let deleted = match (&self.inner.target, repeat) {
+            (WriteTarget::Store(store), Some(repeat)) if repeats > 0 => {
+                store.count_deleted(repeat).await
+            }
+            _ => 0,
+        };
         let accepted = stored + repeats + dropped;
         Ok(ExportResult {
             signal,
             accepted,
             repeats,
+            deleted,
             dropped,
             rejections,
             warning: warnings.warning(),
@@ -445,9 +467,14 @@ impl IngestInner {
         let replaced = open_records.remember(&open_rows, open, request.arrival);
         // The store can only shrink columns that nothing else refers to.
         drop(valid);
+
+        // Replay finds the records that only the retention of their sender has let in by accepting
+        // any age. That cannot tell them from rejected ones, so the log then gets the records.
+        let is_repeatable = rejections.count == 0
+            || settings.retention.of_tenant(&request.tenant).services.is_empty();
         let ready = (decoded.records.num_rows() > 0).then(|| {
             let incoming = WriteRequest { request, decoded, idempotency_key };
-            self.target.prepare(incoming, policy.may_keep_body(&outcome))
+            self.target.prepare(incoming, is_repeatable && policy.may_keep_body(&outcome))
         });
         let ready = ready.transpose()?;
         Ok(DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready })

@@ -1,7 +1,7 @@
 //! Validates records by size and age, and collects the reasons of rejections.
 
-use needle_storage::Retention;
 use needle_storage::model::{Signal, UnixNanos};
+use needle_storage::{Retention, ServiceNames, sender_of};
 
 use crate::settings::IngestSettings;
 
@@ -50,6 +50,8 @@ impl Rejections {
 pub(crate) struct RecordToValidate<'a> {
     pub(crate) signal: Signal,
     pub(crate) service: &'a str,
+    /// The resource as typed JSON, if the retention of the sender counts.
+    pub(crate) resource: Option<&'a str>,
     /// The size of the record in the request.
     pub(crate) bytes: usize,
     pub(crate) time: UnixNanos,
@@ -62,7 +64,7 @@ pub(crate) fn validate_record(
     retention: &Retention,
     candidate: &RecordToValidate<'_>,
 ) -> Result<(), String> {
-    let RecordToValidate { signal, service, bytes, time, arrival } = *candidate;
+    let RecordToValidate { signal, service, resource, bytes, time, arrival } = *candidate;
     if bytes > settings.record_bytes_max {
         let limit = settings.record_bytes_max;
         return Err(format!(
@@ -70,15 +72,20 @@ pub(crate) fn validate_record(
              record_bytes_max"
         ));
     }
-    if let Some(retention_ms) = retention.kept_ms(signal, service) {
-        let age_ms = arrival.0.saturating_sub(time.0) / 1_000_000;
-        if age_ms > retention_ms {
-            let (age, retention) = (format_duration(age_ms), format_duration(retention_ms));
-            return Err(format!(
-                "it is {age} old, past the retention of {retention}: correct its time, or raise \
-                 the retention"
-            ));
-        }
+
+    // Only a record that is too old for its service pays for reading the resource.
+    let age_ms = arrival.0.saturating_sub(time.0) / 1_000_000;
+    if retention.kept_ms(signal, service).is_none_or(|kept_ms| age_ms <= kept_ms) {
+        return Ok(());
+    }
+    let sender = resource.and_then(sender_of);
+    let names = ServiceNames { service, sender: sender.as_deref() };
+    if let Some(kept_ms) = retention.record_kept_ms(signal, names).filter(|it| age_ms > *it) {
+        return Err(format!(
+            "it is {} old, past the retention of {}: correct its time, or raise the retention",
+            format_duration(age_ms),
+            format_duration(kept_ms)
+        ));
     }
     Ok(())
 }
@@ -140,6 +147,7 @@ mod tests {
         RecordToValidate {
             signal: Signal::Logs,
             service,
+            resource: None,
             bytes: 10,
             time: UnixNanos(time),
             arrival: UnixNanos(arrival),

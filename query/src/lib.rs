@@ -19,7 +19,8 @@ mod tail;
 mod tests;
 
 pub use alerts::*;
-pub use engine::deletion::DeleteRequest;
+pub use deletion::{DeletionMark, RetentionMark};
+pub use engine::deletion::{DeleteBy, DeleteRequest};
 pub use engine::summarizer::summarize;
 pub use engine::trace_view::TraceView;
 pub use engine::{

@@ -1,9 +1,14 @@
 //! Says what a deletion or a change of the retention removes.
 
+use needle_storage::model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::time::{self, Rfc3339Time};
+
+/// The service of the test records of `needle doctor`. Their deletion leaves all dead letters.
+pub const DOCTOR_SERVICE: &str = "needle-doctor";
 
 /// The result of a deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -14,8 +19,22 @@ pub struct DeleteAnswer {
     pub matched: u64,
     /// The matching records by service, the most first.
     pub services: Vec<RecordsOfService>,
-    /// For a condition: with this value of the parameter `before`, a deletion leaves the records
-    /// that arrive after this answer.
+    /// The time of the oldest of these records.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub oldest: Option<UnixNanos>,
+    /// The time of the newest of these records.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub newest: Option<UnixNanos>,
+    /// In a dry run of a condition: the different texts that matched, the most frequent first.
+    pub texts: Vec<MatchedText>,
+    /// Whether more texts matched than `texts` has.
+    pub has_more_texts: bool,
+    /// Number of the tenant's dead letters that go with the records, also in a dry run.
+    pub dead_letters: u64,
+    /// With this value of the parameter `before`, a deletion leaves the records and the dead
+    /// letters that arrive after this answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub before: Option<String>,
@@ -33,14 +52,36 @@ pub struct RetentionAnswer {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub change: Option<String>,
-    /// Number of stored records that only the new retention lets expire.
+    /// With this value of the parameter `preview`, a confirmation deletes the records of this
+    /// answer, or is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub preview: Option<String>,
+    /// Number of stored records that the confirmation deletes.
     pub matched: u64,
     /// These records by tenant and service, the most first.
     pub services: Vec<RecordsOfService>,
-    /// The rules that match no tenant or service.
+    /// The time of the oldest of these records.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub oldest: Option<UnixNanos>,
+    /// The time of the newest of these records.
+    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
+    pub newest: Option<UnixNanos>,
+    /// The rules that match no tenant or service, and doubts about the clock.
     pub notes: Vec<String>,
     /// Which data was counted.
     pub completeness: Completeness,
+}
+
+/// A text by which records match a condition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MatchedText {
+    /// The value of a field, or a match with its neighbouring characters.
+    pub text: String,
+    /// The number of records that have it.
+    pub records: u64,
 }
 
 /// Some records of one service.

@@ -221,7 +221,7 @@ fn rules_share_a_search_for_causes_only_if_they_see_the_same_records() {
     assert!(!is_shared(&engine, 115.5));
     assert!(is_shared(&engine, 115.0));
     let deletion = crate::DeleteRequest::Id(records[0].common().trace_id.unwrap().to_string());
-    store.runtime.block_on(engine.delete(&Tenant::default(), deletion)).unwrap();
+    store.runtime.block_on(engine.delete(&Tenant::default(), deletion, None)).unwrap();
     assert!(!is_shared(&engine, 115.0));
 }
 

@@ -19,6 +19,18 @@ impl Query {
         Ok(RecordFilter::new(searched.text(), by_origin(searched.predicate(), false)))
     }
 
+    /// The same query, with its condition read as a filter is.
+    pub(crate) fn by_origin(&self) -> Query {
+        let mut query = self.clone();
+        query.filter = by_origin(&self.filter, false);
+        query
+    }
+
+    /// Whether [`Query::by_origin`] may select other records.
+    pub(crate) fn may_name_origin(&self) -> bool {
+        self.filter.has_test(|test| matches!(test, Predicate::Field { .. }))
+    }
+
     /// Returns a warning for each field of a filter that needle does not know.
     pub fn warnings_on_filter(text: &str) -> Vec<String> {
         let mut names = Vec::new();

@@ -4,8 +4,9 @@ use std::io::{self, IsTerminal, Write};
 
 use anyhow::{Context, bail};
 use clap::{ArgGroup, Args};
-use jiff::Zoned;
-use needle_api::{Completeness, DeleteAnswer, RecordsOfService, RetentionAnswer};
+use jiff::{Timestamp, Zoned};
+use needle_api::time::Rfc3339Time;
+use needle_api::{DeleteAnswer, MatchedText, RecordsOfService, RetentionAnswer};
 
 use crate::cli::arguments::{ServerArguments, TimeArguments};
 use crate::cli::client::{Client, Parameters};
@@ -22,14 +23,15 @@ const RETENTION: &str = "/api/v1/admin/retention";
 #[derive(Debug, Args)]
 #[command(
     group(ArgGroup::new("records").required(true).args(["id", "query", "retention"])),
-    after_long_help = "Shows the number of records by service, and asks. Records that arrive later \
-        are stored.
+    after_long_help = "Shows the number of records by service, their times and the texts that \
+        matched, and asks. Records that arrive later are stored.
 
 An id deletes the log records and spans that have it themselves, as trace, request or span id in any
 format. A 64-bit id also matches the traces that end in it. Other records of the same journey stay.
 
 A condition deletes what `needle grep` finds with it, at any time unless you give a range. A word is
-searched in messages and log lines; `*:word` searches all values.
+searched in messages and log lines; `*:word` searches all values. A phrase ignores punctuation, so
+\"lee@example.com\" also matches ann.lee@example.com.
 
 Deleted records are hidden from all queries at once and cannot be restored. `needle flush --merge`
 returns when their bytes have left the files.
@@ -48,6 +50,10 @@ pub(crate) struct DeleteCommand {
     /// Delete the records that match this condition.
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     query: Option<String>,
+    /// Meaning of names such as service and namespace: where a record comes from, or what its line
+    /// says. Needed only if the two select different records.
+    #[arg(long, value_parser = ["origin", "mention"], conflicts_with_all = ["id", "retention"])]
+    by: Option<String>,
     /// Confirm a changed retention of the server that would delete stored records.
     #[arg(long, conflicts_with_all = ["since", "until", "at"])]
     retention: bool,
@@ -63,13 +69,6 @@ pub(crate) struct DeleteCommand {
     server: ServerArguments,
 }
 
-/// What would be deleted.
-struct Preview<'a> {
-    services: &'a [RecordsOfService],
-    notes: &'a [String],
-    completeness: &'a Completeness,
-}
-
 /// Runs the command; returns when no query finds the records any more.
 pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
@@ -79,12 +78,12 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     let mut parameters: Parameters = command.time.range(&Zoned::now())?.parameters();
     parameters.extend(command.id.clone().map(|id| ("id", id)));
     parameters.extend(command.query.clone().map(|query| ("q", query)));
+    parameters.extend(command.by.clone().map(|by| ("by", by)));
     if command.dry_run || !command.yes {
         let dry_run = parameters.iter().cloned().chain([("dry_run", true.to_string())]);
         let dry_run = Vec::from_iter(dry_run.chain(client.timeout_parameter()?));
         let found: Received<DeleteAnswer> = client.delete(RECORDS, &dry_run)?;
-        let DeleteAnswer { services, notes, completeness, .. } = &*found;
-        if let Some(status) = command.ask(&Preview { services, notes, completeness })? {
+        if let Some(status) = command.ask(&found)? {
             return Ok(status);
         }
         parameters.extend(found.before.clone().map(|before| ("before", before)));
@@ -94,6 +93,9 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
         table(&deleted.services).iter().chain(&deleted.notes).for_each(|line| note(&visible(line)));
     }
     print(&[format!("deleted {}", plural(deleted.deleted, "record"))])?;
+    if deleted.dead_letters > 0 {
+        note(&format!("also deleted {}", plural(deleted.dead_letters, "dead letter")));
+    }
     if deleted.completeness.is_partial() {
         note(&format!("the count is {}", deleted.completeness.words()));
         note(match command.id {
@@ -110,28 +112,40 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
 
 fn confirm_retention(command: &DeleteCommand, client: &Client) -> anyhow::Result<ExitStatus> {
     let found: Received<RetentionAnswer> = client.fetch(RETENTION, &[])?;
-    let RetentionAnswer { change, matched, services, notes, completeness } = &*found;
-    let Some(change) = change.clone() else {
+    let Some(change) = found.change.clone() else {
         note("no change of the retention waits for a confirmation");
-        return Ok(verdict(false, completeness, false));
+        return Ok(verdict(false, &found.completeness, false));
     };
-    if let Some(status) = command.ask(&Preview { services, notes, completeness })? {
+    let shown = DeleteAnswer {
+        matched: found.matched,
+        services: found.services.clone(),
+        oldest: found.oldest,
+        newest: found.newest,
+        notes: found.notes.clone(),
+        completeness: found.completeness.clone(),
+        ..DeleteAnswer::default()
+    };
+    if let Some(status) = command.ask(&shown)? {
         return Ok(status);
     }
-    let response = client.post(RETENTION, &[("change", change)], &[], b"")?;
-    client.parse::<serde::de::IgnoredAny>(RETENTION, response)?;
-    print(&[format!("confirmed: the server will delete {}", plural(*matched, "record"))])?;
+
+    // `--yes` accepts any count, so it also works while late records keep arriving.
+    let mut parameters = vec![("change", change)];
+    if let Some(preview) = found.preview.clone().filter(|_| !command.yes) {
+        parameters.push(("preview", preview));
+    }
+    let response = client.post(RETENTION, &parameters, &[], b"")?;
+    let confirmed: Received<RetentionAnswer> = client.parse(RETENTION, response)?;
+    print(&[format!("confirmed: the server will delete {}", plural(confirmed.matched, "record"))])?;
     Ok(ExitStatus::Found)
 }
 
 impl DeleteCommand {
     /// Shows a preview, and asks for a confirmation. Returns an exit status if nothing is to be
     /// deleted.
-    fn ask(&self, preview: &Preview<'_>) -> anyhow::Result<Option<ExitStatus>> {
-        let Preview { services, notes, completeness } = *preview;
-        let count: u64 = services.iter().map(|service| service.records).sum();
-        let mut lines = table(services);
-        lines.push(format!("{} would be deleted", plural(count, "record")));
+    fn ask(&self, preview: &DeleteAnswer) -> anyhow::Result<Option<ExitStatus>> {
+        let DeleteAnswer { matched: count, ref notes, ref completeness, .. } = *preview;
+        let lines = preview_lines(preview);
         if self.dry_run {
             print(&lines)?;
         } else {
@@ -159,6 +173,37 @@ impl DeleteCommand {
             note("this was read as an id: to delete by a condition, write --query before it");
         }
     }
+}
+
+/// Describes what would be deleted.
+fn preview_lines(preview: &DeleteAnswer) -> Vec<String> {
+    let mut lines = table(&preview.services);
+
+    if !preview.texts.is_empty() {
+        let cells = |it: &MatchedText| [commas(it.records), visible(&it.text).into_owned()];
+        let mut rows = vec![["RECORDS", "MATCHED TEXT"].map(str::to_owned)];
+        rows.extend(preview.texts.iter().map(cells));
+        lines.push(String::new());
+        lines.extend(aligned(&rows, |column| column == 0).iter().map(|row| joined(row)));
+        if preview.has_more_texts {
+            lines.push("more texts matched: `needle grep` shows all records".to_owned());
+        }
+        lines.push(String::new());
+    }
+
+    if let Some((oldest, newest)) = preview.oldest.zip(preview.newest) {
+        lines.push(format!(
+            "oldest {:.0}, newest {:.0}",
+            Timestamp::from(Rfc3339Time(oldest)),
+            Timestamp::from(Rfc3339Time(newest))
+        ));
+    }
+    if preview.dead_letters > 0 {
+        let letters = plural(preview.dead_letters, "dead letter");
+        lines.push(format!("{letters} would be deleted, which the server cannot search"));
+    }
+    lines.push(format!("{} would be deleted", plural(preview.matched, "record")));
+    lines
 }
 
 /// The lines of a table with the records of each service; none without records.

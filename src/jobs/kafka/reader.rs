@@ -260,7 +260,7 @@ impl Reader {
             job.warn("message", &format!("a record was rejected: {reason}"));
         }
         if !rejections.letters.is_empty() {
-            match job.store.keep_messages(rejections.letters) {
+            match job.store.keep_messages(&job.settings.tenant, rejections.letters) {
                 Ok(kept) => _ = job.metrics.dead_letters.inc_by(kept as u64),
                 Err(error) => job.warn("letter", &format!("cannot keep a dead letter: {error}")),
             }

@@ -6,9 +6,9 @@ use arrow::array::{BooleanArray, RecordBatch};
 use arrow::compute::filter_record_batch;
 
 use crate::memtable::Tombstones;
-use crate::model::{RecordsView, UnixNanos, column};
-use crate::predicate::RequiredColumns;
-use crate::retention::RetentionInForce;
+use crate::model::{RecordId, RecordsView, UnixNanos, column};
+use crate::predicate::{RequiredColumns, TIME_COLUMNS};
+use crate::retention::{RetentionInForce, ServiceNames, sender_of};
 use crate::shard::{Projection, ShardError, ShardMeta, ShardReader};
 
 /// How long, in nanoseconds, an expired record may stay in a shard with records that are not
@@ -20,19 +20,27 @@ const OVERDUE_NS_MAX: u64 = 86_400_000_000_000;
 pub(crate) struct PurgeFilter {
     pub(crate) tombstones: Arc<Tombstones>,
     pub(crate) retention: Arc<RetentionInForce>,
-    /// The trusted time; without it nothing expires.
+    /// The trusted time; without it only the records of a confirmed preview expire.
     pub(crate) now: Option<UnixNanos>,
 }
 
 impl PurgeFilter {
+    /// The time at which the age of a record is judged.
+    fn now_for(&self, record: RecordId) -> Option<UnixNanos> {
+        let confirmation = self.retention.confirmation.filter(|it| record < it.before);
+        self.now.max(confirmation.map(|it| it.time))
+    }
+
     /// Whether every record of the shard is expired.
     pub(crate) fn all_expired(&self, shard: &ShardMeta) -> bool {
-        self.now.is_some_and(|now| self.retention.end_of_all(shard.signal, shard.time_max) <= now)
+        let last = self.retention.end_of_all(shard.signal, shard.time_max);
+        self.now_for(shard.record_max).is_some_and(|now| last <= now)
     }
 
     /// Whether no record of the shard is expired.
     pub(crate) fn none_expired(&self, shard: &ShardMeta) -> bool {
-        self.now.is_none_or(|now| self.retention.end_of_any(shard.signal, shard.time_min) > now)
+        let first = self.retention.end_of_any(shard.signal, shard.time_min);
+        self.now_for(shard.record_min).is_none_or(|now| first > now)
     }
 
     /// Whether some records of the shard may expire long before others.
@@ -42,10 +50,23 @@ impl PurgeFilter {
         self.now.is_some_and(|now| first <= now) && last.0 - first.0 > OVERDUE_NS_MAX
     }
 
-    fn is_past(&self, view: &RecordsView<'_>, row: usize) -> bool {
-        self.now.is_some_and(|now| {
-            self.retention.end(view.signal, view.service(row), view.time(row)) <= now
-        })
+    /// When each record of a batch expires.
+    fn ends(&self, view: &RecordsView<'_>) -> Vec<UnixNanos> {
+        let resources = view.resource();
+        let texts = resources.iter().flat_map(|resources| resources.values());
+        let senders = Vec::from_iter(texts.map(|json| sender_of(json?)));
+        let end = |row| {
+            let sender = resources.and_then(|it| senders[it.code(row)?].as_deref());
+            let names = ServiceNames { service: view.service(row), sender };
+            self.retention.end(view.signal, names, view.time(row))
+        };
+        (0..view.len()).map(end).collect()
+    }
+
+    /// Whether each record of a batch is expired.
+    fn expired(&self, view: &RecordsView<'_>) -> Vec<bool> {
+        let is_past = |(row, end)| self.now_for(view.record_id(row)).is_some_and(|now| now >= end);
+        self.ends(view).into_iter().enumerate().map(is_past).collect()
     }
 
     /// When to rewrite the shard without its expired records: as soon as half of them are expired,
@@ -62,7 +83,8 @@ impl PurgeFilter {
     /// others.
     pub(crate) fn sampled_ends(&self, segment: &ShardReader) -> Result<Vec<UnixNanos>, ShardError> {
         const SAMPLED_MIN: usize = 4_096;
-        let mut ends = self.ends(segment)?;
+        let mut ends = Vec::new();
+        self.read_ages(segment, &mut |view| ends.extend(self.ends(view)))?;
         ends.sort_unstable();
         let last = ends.pop();
         let step = (ends.len() / SAMPLED_MIN).max(1);
@@ -77,27 +99,28 @@ impl PurgeFilter {
 
     /// How many records of the shard are expired.
     pub(crate) fn past(&self, shard: &ShardReader) -> Result<u64, ShardError> {
-        let Some(now) = self.now else { return Ok(0) };
-        Ok(self.ends(shard)?.into_iter().filter(|end| *end <= now).count() as u64)
+        let mut count = 0;
+        self.read_ages(shard, &mut |view| {
+            count += self.expired(view).into_iter().map(u64::from).sum::<u64>();
+        })?;
+        Ok(count)
     }
 
-    /// When each record of the shard expires.
-    fn ends(&self, shard: &ShardReader) -> Result<Vec<UnixNanos>, ShardError> {
-        let columns = RequiredColumns::default().with(&[
-            column::TIMESTAMP,
-            column::START,
-            column::ORIGINAL_TIME,
-            column::SERVICE_NAME,
-        ]);
-        let mut ends = Vec::new();
+    /// Reads the columns that decide whether a record is expired.
+    fn read_ages(
+        &self,
+        shard: &ShardReader,
+        visit: &mut dyn FnMut(&RecordsView<'_>),
+    ) -> Result<(), ShardError> {
+        let mut columns = RequiredColumns::default().with(&TIME_COLUMNS).with(&[column::RECORD_ID]);
+        if self.retention.rules.iter().any(|it| !it.services.is_empty()) {
+            columns = columns.with(&[column::SERVICE_NAME, column::RESOURCE]);
+        }
         shard.read(&shard.all(), Projection::Columns(&columns), &mut |view, _| {
-            ends.extend(
-                (0..view.len())
-                    .map(|row| self.retention.end(view.signal, view.service(row), view.time(row))),
-            );
+            visit(view);
             Ok(true)
         })?;
-        Ok(ends)
+        Ok(())
     }
 
     /// The records of a shard that are neither deleted nor expired.
@@ -106,12 +129,14 @@ impl PurgeFilter {
         shard: &ShardReader,
     ) -> Result<Vec<RecordBatch>, ShardError> {
         let deleted = self.tombstones.rows_of_shard(shard)?;
+        let may_expire = !self.none_expired(&shard.meta);
         let mut first = 0;
         let mut stay = Vec::new();
         for batch in shard.batches()? {
             let view = RecordsView::new(shard.meta.signal, &batch);
-            let rows = (0..view.len())
-                .map(|row| !deleted.contains(first + row as u32) && !self.is_past(&view, row));
+            let expired = if may_expire { self.expired(&view) } else { vec![false; view.len()] };
+            let rows =
+                (0..view.len()).map(|row| !deleted.contains(first + row as u32) && !expired[row]);
             let rows: BooleanArray = rows.map(Some).collect();
             first += view.len() as u32;
             stay.push(filter_record_batch(&batch, &rows)?);

@@ -151,6 +151,11 @@ macro_rules! row_context {
             self.common.service.current.as_deref().unwrap_or(UNKNOWN_SERVICE)
         }
 
+        /// The resource of the rows that follow, as typed JSON.
+        pub fn resource(&self) -> Option<&str> {
+            self.common.resource.current.as_deref()
+        }
+
         /// The scope of the rows that follow, as typed JSON:
         /// `{"name":..,"version":..,"attributes":{..},"schema_url":..}`.
         pub fn set_scope(&mut self, json: Option<&str>) {

@@ -11,7 +11,9 @@ mod every_value;
 mod facet;
 mod id_values;
 mod literal;
+mod matched_texts;
 mod number_test;
+mod outside_keys;
 mod ranges;
 mod reader;
 mod record_filter;
@@ -36,6 +38,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::conventions::duration_keys;
 use crate::model::field_stats::FieldCounts;
+use crate::model::id_terms::IdMatcher;
 use crate::model::labels::Derived;
 use crate::model::{
     CanonicalId, ColumnValue, IdHash, IdTerm, Record, RecordField, RecordsView, Severity, Signal,
@@ -50,6 +53,7 @@ pub(crate) use facet::FacetValues;
 pub use facet::{Facet, deciding};
 pub(crate) use id_values::identity;
 pub use literal::{Literal, duration_ns, length_of_time, number, quantity_in, time, unit_ns};
+pub use matched_texts::MatchedTexts;
 pub(crate) use ranges::{NumberFilter, RangeMatch};
 pub use reader::FieldReader;
 pub use record_filter::RecordFilter;
@@ -617,6 +621,12 @@ impl IdTest {
         }
         terms.extend(self.spans().map(IdTerm::of_span));
         terms
+    }
+
+    /// The rows that have one of its [terms](IdTest::terms), ascending. The test itself also finds
+    /// a trace that was cut to 64 bits.
+    pub fn rows_with_terms(&self, view: &RecordsView<'_>) -> Vec<u32> {
+        IdMatcher::new(&self.terms()).rows(view)
     }
 
     /// The hashes under which a matching record is found.

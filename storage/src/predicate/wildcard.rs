@@ -16,6 +16,11 @@ impl Wildcard {
         Wildcard { pieces: pattern.split('*').map(str::to_owned).collect() }
     }
 
+    /// A pattern that matches only this text, even if that has a `*`.
+    pub(crate) fn exact(text: &str) -> Wildcard {
+        Wildcard { pieces: vec![text.to_owned()] }
+    }
+
     /// Whether the whole text matches. This takes linear time, because the leftmost position for
     /// each piece is always the best one.
     pub fn matches(&self, text: &str) -> bool {

@@ -1,6 +1,9 @@
 //! Stores input that cannot be read, unchanged: requests that made the decoder panic, and messages
 //! of Kafka. Only the first of each kind are kept, so that a sender cannot fill the disk. They lie
 //! beside the shards, where every node of a cluster can delete them.
+//!
+//! The name of a letter is `TIME-SUBJECT.FORMAT`. For a tenant other than `default`, the subject
+//! ends with `@TENANT`.
 
 use std::sync::Arc;
 
@@ -11,7 +14,7 @@ use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 
 use crate::layout::SYSTEM_DIR;
-use crate::model::UnixNanos;
+use crate::model::{Tenant, UnixNanos};
 use crate::wal::RawRequest;
 
 /// The name of the folder, below the system folder.
@@ -26,6 +29,40 @@ const LETTER_BYTES_MAX: u64 = 256 << 20;
 /// The digits of the time at the start of a name.
 const TIME_DIGITS: usize = 20;
 
+/// A stored letter.
+#[derive(Clone, Debug)]
+pub struct DeadLetter {
+    /// When its request has arrived, or the time of its message.
+    pub time: UnixNanos,
+    tenant: Tenant,
+    object: ObjectMeta,
+}
+
+impl DeadLetter {
+    /// Its path in the data folder or the object store.
+    pub fn path(&self) -> &str {
+        self.object.location.as_ref()
+    }
+
+    /// Reads the name of a file; none if it is not that of a letter.
+    fn of(object: ObjectMeta) -> Option<DeadLetter> {
+        let name = object.location.filename().filter(|it| object.location == folder().join(*it))?;
+        let (time, rest) = name.split_once('-').filter(|(time, _)| time.len() == TIME_DIGITS)?;
+        // A topic has only letters, digits, `.`, `_` and `-` (`Topic.LEGAL_CHARS` of Kafka).
+        let tenant = match rest.split_once('@') {
+            Some((_, end)) => Tenant::new(end.rsplit_once('.')?.0).ok()?,
+            None => Tenant::default(),
+        };
+        Some(DeadLetter { time: UnixNanos(time.parse().ok()?), tenant, object })
+    }
+}
+
+fn path_of(tenant: &Tenant, time: UnixNanos, subject: &str, extension: &str) -> Path {
+    let is_default = *tenant == Tenant::default();
+    let owner = if is_default { String::new() } else { format!("@{}", tenant.as_str()) };
+    folder().join(format!("{:0TIME_DIGITS$}-{subject}{owner}.{extension}", time.0))
+}
+
 /// Stores the body of a request and returns its path; none if the limits are reached.
 pub(crate) fn keep(
     objects: &Arc<dyn ObjectStore>,
@@ -33,14 +70,13 @@ pub(crate) fn keep(
 ) -> object_store::Result<Option<Path>> {
     let mut letters = list(objects)?;
     letters.retain(|letter| !is_message(letter));
-    let bytes: u64 = letters.iter().map(|letter| letter.size).sum();
+    let bytes: u64 = letters.iter().map(|letter| letter.object.size).sum();
     if letters.len() >= LETTERS_MAX || bytes + request.body.len() as u64 > LETTER_BYTES_MAX {
         return Ok(None);
     }
     let digest = blake3::hash(&request.body).to_hex();
     let extension = request.format.extension();
-    let name = format!("{:0TIME_DIGITS$}-{}.{extension}", request.arrival.0, &digest[..16]);
-    let path = folder().join(name);
+    let path = path_of(&request.tenant, request.arrival, &digest[..16], extension);
     block_on(objects.put(&path, request.body.clone().into()))?;
     Ok(Some(path))
 }
@@ -59,19 +95,20 @@ pub struct UnreadableMessage {
 /// Stores messages up to the limits, and returns the number of new files.
 pub(crate) fn keep_messages(
     objects: &Arc<dyn ObjectStore>,
+    tenant: &Tenant,
     messages: Vec<UnreadableMessage>,
 ) -> object_store::Result<usize> {
     let mut letters = list(objects)?;
     letters.retain(is_message);
-    let mut bytes: u64 = letters.iter().map(|letter| letter.size).sum();
+    let mut bytes: u64 = letters.iter().map(|letter| letter.object.size).sum();
     let mut kept = 0;
     for UnreadableMessage { time, name, value } in messages {
         if letters.len() + kept >= MESSAGES_MAX {
             break;
         }
-        let path = folder().join(format!("{:0TIME_DIGITS$}-{name}.{MESSAGE_EXTENSION}", time.0));
+        let path = path_of(tenant, time, &name, MESSAGE_EXTENSION);
         let size = value.len() as u64;
-        if bytes + size <= LETTER_BYTES_MAX && letters.iter().all(|it| it.location != path) {
+        if bytes + size <= LETTER_BYTES_MAX && letters.iter().all(|it| it.object.location != path) {
             block_on(objects.put(&path, value.into()))?;
             bytes += size;
             kept += 1;
@@ -80,29 +117,36 @@ pub(crate) fn keep_messages(
     Ok(kept)
 }
 
-fn is_message(letter: &ObjectMeta) -> bool {
-    letter.location.extension() == Some(MESSAGE_EXTENSION)
+fn is_message(letter: &DeadLetter) -> bool {
+    letter.object.location.extension() == Some(MESSAGE_EXTENSION)
 }
 
-/// Deletes all letters. They cannot be decoded, so any of them may have deleted text.
-pub(crate) fn delete_all(objects: &Arc<dyn ObjectStore>) -> object_store::Result<()> {
-    list(objects)?.iter().try_for_each(|letter| match block_on(objects.delete(&letter.location)) {
+/// Lists the letters of a tenant, the oldest first.
+pub(crate) fn of_tenant(
+    objects: &Arc<dyn ObjectStore>,
+    tenant: &Tenant,
+) -> object_store::Result<Vec<DeadLetter>> {
+    let mut letters = list(objects)?;
+    letters.retain(|letter| letter.tenant == *tenant);
+    letters.sort_by(|one, other| one.path().cmp(other.path()));
+    Ok(letters)
+}
+
+/// Deletes letters. One that is gone already is no error.
+pub(crate) fn delete(
+    objects: &Arc<dyn ObjectStore>,
+    letters: &[DeadLetter],
+) -> object_store::Result<()> {
+    letters.iter().try_for_each(|it| match block_on(objects.delete(&it.object.location)) {
         Err(object_store::Error::NotFound { .. }) => Ok(()),
         deleted => deleted,
     })
 }
 
 /// The files in the folder that have the name of a letter.
-fn list(objects: &Arc<dyn ObjectStore>) -> object_store::Result<Vec<ObjectMeta>> {
-    let is_letter = |name: &str| {
-        let time = name.split_once('-').map_or("", |(time, _)| time);
-        time.len() == TIME_DIGITS && time.parse::<u64>().is_ok()
-    };
-    let mut found: Vec<ObjectMeta> = block_on(objects.list(Some(&folder())).try_collect())?;
-    found.retain(|ObjectMeta { location, .. }| {
-        location.filename().is_some_and(|name| is_letter(name) && *location == folder().join(name))
-    });
-    Ok(found)
+fn list(objects: &Arc<dyn ObjectStore>) -> object_store::Result<Vec<DeadLetter>> {
+    let found: Vec<ObjectMeta> = block_on(objects.list(Some(&folder())).try_collect())?;
+    Ok(found.into_iter().filter_map(DeadLetter::of).collect())
 }
 
 fn folder() -> Path {
@@ -124,7 +168,7 @@ mod tests {
         assert_eq!(kept.len(), LETTERS_MAX);
         let first = block_on(block_on(objects.get(&kept[0])).unwrap().bytes()).unwrap();
         assert_eq!(first, "1 id body 0");
-        delete_all(&objects).unwrap();
+        delete(&objects, &of_tenant(&objects, &Tenant::default()).unwrap()).unwrap();
         assert!(letter(20).is_some());
     }
 
@@ -136,12 +180,15 @@ mod tests {
             name: format!("logs-0-{offset}"),
             value: "avro".into(),
         };
-        let kept = |count: usize| keep_messages(&objects, (0..count).map(message).collect());
+        let tenant = Tenant::new("Shop.eu").unwrap();
+        let kept =
+            |count: usize| keep_messages(&objects, &tenant, (0..count).map(message).collect());
         assert_eq!(kept(3).unwrap(), 3);
         assert_eq!(kept(4).unwrap(), 1);
         assert_eq!(kept(2 * MESSAGES_MAX).unwrap(), MESSAGES_MAX - 4);
         assert!(keep(&objects, &incoming("1 id body").request).unwrap().is_some());
-        delete_all(&objects).unwrap();
+        delete(&objects, &of_tenant(&objects, &tenant).unwrap()).unwrap();
+        assert_eq!(list(&objects).unwrap().len(), 1, "the request is of another tenant");
         assert_eq!(kept(1).unwrap(), 1);
     }
 }

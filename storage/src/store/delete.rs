@@ -3,17 +3,22 @@
 
 use std::sync::Arc;
 
-use super::dead_letter;
+use super::dead_letter::{self, DeadLetter};
 use crate::catalog::{Deletion, RecordList, Target};
 use crate::model::{IdTerm, RecordId, Tenant};
 use crate::read::snapshot::{Coverage, Snapshot};
 use crate::store::{Store, StoreInner};
 
 /// The records of a deletion.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum DeletedRecords {
     /// Those that have one of the ids, also in shards that cannot be read now.
-    WithIds(Vec<IdTerm>),
+    WithIds {
+        /// The ids.
+        terms: Vec<IdTerm>,
+        /// The records from this one on stay.
+        before: RecordId,
+    },
     /// Those that were found in the snapshot of [`Store::prepare_list`].
     Listed(RecordList),
 }
@@ -29,19 +34,29 @@ pub struct DeletionResult {
 
 impl From<Vec<IdTerm>> for DeletedRecords {
     fn from(terms: Vec<IdTerm>) -> DeletedRecords {
-        DeletedRecords::WithIds(terms)
+        DeletedRecords::WithIds { terms, before: RecordId(u64::MAX) }
     }
 }
 
 impl DeletedRecords {
     /// The records of a tenant's snapshot that the deletion leaves.
     pub fn remaining(&self, tenant: &Tenant, snapshot: &Snapshot) -> Snapshot {
-        snapshot.without_targets(tenant, self.targets())
+        snapshot.without_targets(tenant, self.targets(), self.before(snapshot))
+    }
+
+    /// The id from which on all records stay.
+    fn before(&self, snapshot: &Snapshot) -> RecordId {
+        match self {
+            DeletedRecords::WithIds { before, .. } => snapshot.next_record_id().min(*before),
+            DeletedRecords::Listed(_) => snapshot.next_record_id(),
+        }
     }
 
     fn targets(&self) -> Vec<Target> {
         match self {
-            DeletedRecords::WithIds(terms) => terms.iter().cloned().map(Target::Term).collect(),
+            DeletedRecords::WithIds { terms, .. } => {
+                terms.iter().cloned().map(Target::Term).collect()
+            }
             DeletedRecords::Listed(list) => vec![Target::List(list.clone())],
         }
     }
@@ -75,6 +90,26 @@ impl Store {
         .await
     }
 
+    /// Lists the dead letters of a tenant, the oldest first.
+    pub async fn dead_letters(&self, tenant: &Tenant) -> Result<Vec<DeadLetter>, String> {
+        let tenant = tenant.clone();
+        self.blocking(move |store| {
+            dead_letter::of_tenant(&store.shard_writer.objects, &tenant)
+                .map_err(|error| format!("cannot list the dead letters: {error}"))
+        })
+        .await
+    }
+
+    /// Deletes dead letters.
+    pub async fn delete_dead_letters(&self, letters: Vec<DeadLetter>) -> Result<(), String> {
+        self.blocking(move |store| {
+            dead_letter::delete(&store.shard_writer.objects, &letters).map_err(|error| {
+                format!("the records are deleted, but not the dead letters: {error}")
+            })
+        })
+        .await
+    }
+
     /// A number that grows when this node learns of a deletion by any node. Records that were read
     /// at a lower number may be deleted.
     pub fn deletion_epoch(&self) -> u64 {
@@ -98,9 +133,9 @@ impl StoreInner {
         let _one_at_a_time = self.deleting.lock();
         self.prepare_deletion()?;
         let snapshot = self.snapshot(tenant);
-        let before = snapshot.next_record_id();
+        let before = deleted.before(&snapshot);
         let (records, coverage) = match deleted {
-            DeletedRecords::WithIds(terms) => snapshot.count_with(terms, before),
+            DeletedRecords::WithIds { terms, .. } => snapshot.count_with(terms, before),
             DeletedRecords::Listed(list) => (list.count(), Coverage::default()),
         };
         if records > 0 || !coverage.failures.is_empty() {
@@ -119,9 +154,6 @@ impl StoreInner {
         let secured = self.mode.secure_deletions();
         secured
             .map_err(|reason| format!("the deletion is not durable yet: {reason}; repeat it"))?;
-        dead_letter::delete_all(&self.shard_writer.objects).map_err(|error| {
-            format!("the records are deleted, but not the dead letters: {error}")
-        })?;
         Ok(DeletionResult { records, coverage })
     }
 

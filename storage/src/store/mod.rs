@@ -382,9 +382,10 @@ impl Store {
     /// Stores messages as dead letters up to a limit, and returns the number of new letters.
     pub fn keep_messages(
         &self,
+        tenant: &Tenant,
         messages: Vec<dead_letter::UnreadableMessage>,
     ) -> Result<usize, String> {
-        let kept = dead_letter::keep_messages(&self.shared.shard_writer.objects, messages);
+        let kept = dead_letter::keep_messages(&self.shared.shard_writer.objects, tenant, messages);
         kept.map_err(|error| error.to_string())
     }
 
@@ -595,6 +596,7 @@ pub(crate) mod cluster;
 pub(crate) mod dead_letter;
 pub(crate) mod dedup;
 pub(crate) mod delete;
+pub(crate) mod deleted_ranges;
 pub(crate) mod group_commit;
 mod local;
 pub(crate) mod maintenance;

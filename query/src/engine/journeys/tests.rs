@@ -55,9 +55,11 @@ impl TestStore {
 
     /// Deletes as another node does: the engine that has the journey is not told.
     fn delete(&self, id: &str) {
-        let deleted = self.runtime.block_on(
-            self.engine().delete(&Tenant::default(), crate::DeleteRequest::Id(id.to_owned())),
-        );
+        let deleted = self.runtime.block_on(self.engine().delete(
+            &Tenant::default(),
+            crate::DeleteRequest::Id(id.to_owned()),
+            None,
+        ));
         assert!(deleted.expect("deleted").deleted > 0);
     }
 }

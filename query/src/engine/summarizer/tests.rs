@@ -256,7 +256,11 @@ fn assert_rollups_change_no_answer(seed: u64) {
         assert!(
             store
                 .runtime
-                .block_on(engine.delete(&tenant, crate::DeleteRequest::Id(deleted.to_string())))
+                .block_on(engine.delete(
+                    &tenant,
+                    crate::DeleteRequest::Id(deleted.to_string()),
+                    None
+                ))
                 .unwrap()
                 .deleted
                 > 0

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 use jiff::Timestamp;
-use needle_api::DeleteAnswer;
+use needle_api::{DOCTOR_SERVICE, DeleteAnswer};
 use needle_storage::NodeRoles;
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, any_value};
@@ -242,7 +242,7 @@ fn request(id: &str) -> ExportLogsServiceRequest {
     };
     let scope_logs = vec![ScopeLogs { log_records: vec![record], ..Default::default() }];
     let resource = Some(Resource {
-        attributes: vec![attribute("service.name", "needle-doctor")],
+        attributes: vec![attribute("service.name", DOCTOR_SERVICE)],
         ..Default::default()
     });
     ExportLogsServiceRequest {

@@ -242,8 +242,12 @@ impl Snapshot {
     }
 
     /// The records that these targets would leave.
-    pub(crate) fn without_targets(&self, tenant: &Tenant, targets: Vec<Target>) -> Snapshot {
-        let before = self.next_record;
+    pub(crate) fn without_targets(
+        &self,
+        tenant: &Tenant,
+        targets: Vec<Target>,
+        before: RecordId,
+    ) -> Snapshot {
         let tombstone =
             |target| Tombstone { number: u64::MAX, tenant: tenant.clone(), target, before };
         let all = self.hidden.tombstones.iter().cloned().chain(targets.into_iter().map(tombstone));

@@ -58,8 +58,13 @@ pub(crate) fn open(
             settings.data.display()
         );
     }
-    let retention =
-        RetentionGuard::open(catalog.as_ref(), settings, is_new, node.settings.roles.index)?;
+    let retention = RetentionGuard::open(
+        catalog.as_ref(),
+        node.documents(),
+        settings,
+        is_new,
+        node.settings.roles.index,
+    )?;
     // Not the reserve of a server that uses the same data folder.
     let reserve = own.join("node-0").join(RESERVE_FILE);
     Ok(OpenedStore {

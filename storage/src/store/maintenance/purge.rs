@@ -24,6 +24,8 @@ pub(super) struct PurgeState {
     clean: u64,
     /// When enough records are expired to rewrite the shard.
     due: Option<UnixNanos>,
+    /// Whether the shard is known to have no records of the confirmed preview.
+    lacks_confirmed: bool,
 }
 
 /// The tombstones of a tenant, and where their records may be at one moment.
@@ -44,7 +46,9 @@ impl MaintenanceState {
         }
         self.retention = retention;
         self.kept_longest.clear();
-        self.purge_states.values_mut().for_each(|looked| looked.due = None);
+        for looked in self.purge_states.values_mut() {
+            *looked = PurgeState { clean: looked.clean, ..PurgeState::default() };
+        }
     }
 
     /// Records that tombstones up to this number hide nothing in this shard.
@@ -69,12 +73,13 @@ impl StoreInner {
         let now = self.trusted_now(&mut maintenance);
         maintenance.keep_only(&self.state.read().shards);
         maintenance.follow(self.retention.in_force());
-        if now.is_none() && self.state.read().tombstones.is_empty() {
+        let latest = now.max(maintenance.retention.confirmation.map(|it| it.time));
+        if latest.is_none() && self.state.read().tombstones.is_empty() {
             return maintenance.skipped.end_step();
         }
         let retention = maintenance.retention.clone();
         let may_expire =
-            |it: &Extent| now.is_some_and(|now| retention.earliest_end(it.time_min) <= now);
+            |it: &Extent| latest.is_some_and(|now| retention.earliest_end(it.time_min) <= now);
         let expiring = self.state.read().published(may_expire);
         if self.purge_whole_shard(&mut maintenance, &expiring, now)? {
             return Ok(true);
@@ -215,6 +220,15 @@ impl StoreInner {
             }
         }
         looked.clean = leaving.tombstones.newest().max(looked.clean);
+
+        // The records of a confirmed preview go at once, however few of the shard they are.
+        let confirmed = PurgeFilter { now: None, ..leaving.clone() };
+        let may_have_confirmed = !looked.lacks_confirmed && !confirmed.none_expired(shard);
+        if may_have_confirmed && (is_skipped || self.expired_rows(shard, &confirmed)? > 0) {
+            return Ok(true);
+        }
+        looked.lacks_confirmed = true;
+
         if !leaving.partly_expired(shard) {
             return Ok(false);
         }

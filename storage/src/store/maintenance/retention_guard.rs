@@ -2,7 +2,7 @@
 //! that change. So a typo such as `7m` for `7d` deletes nothing.
 //!
 //! The settings have the *requested* retention, and the catalog has the *confirmed* one. A change
-//! that deletes nothing confirms itself.
+//! that deletes nothing by any clock confirms itself.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 
 use super::retention_preview::RetentionChange;
 use crate::catalog::{Catalog, CatalogError};
-use crate::model::RecordId;
-use crate::retention::{Retention, RetentionInForce};
+use crate::metadata::MetadataStore;
+use crate::model::{RecordId, UnixNanos};
+use crate::retention::{Confirmation, Retention, RetentionInForce};
 use crate::settings::StoreSettings;
 use crate::store::{Store, StoreInner};
 
@@ -24,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(crate) struct RetentionGuard {
     pub(super) requested: Retention,
-    /// The confirmed retention comes first.
+    documents: Arc<dyn MetadataStore>,
     in_force: Mutex<Arc<RetentionInForce>>,
     is_waiting: AtomicBool,
     /// When the change is examined next, by the monotonic clock; none once its effect is known.
@@ -38,6 +39,7 @@ impl RetentionGuard {
     /// Reads the confirmed retention. An empty store and `--yes` confirm the requested one.
     pub(crate) fn open(
         catalog: &dyn Catalog,
+        documents: Arc<dyn MetadataStore>,
         settings: &StoreSettings,
         is_empty: bool,
         writes_shards: bool,
@@ -54,7 +56,11 @@ impl RetentionGuard {
             confirmed = requested.clone();
         }
         let guard = RetentionGuard {
-            in_force: Mutex::new(Arc::new(RetentionInForce(Vec::new()))),
+            in_force: Mutex::new(Arc::new(RetentionInForce {
+                rules: Vec::new(),
+                confirmation: None,
+            })),
+            documents,
             requested,
             is_waiting: AtomicBool::new(false),
             examine_at: Mutex::new(Some(Duration::ZERO)),
@@ -70,13 +76,19 @@ impl RetentionGuard {
     }
 
     fn set_confirmed(&self, confirmed: Retention) {
-        let mut both = vec![confirmed, self.requested.clone()];
-        both.dedup();
-        let mut in_force = self.in_force.lock();
-        self.is_waiting.store(both.len() > 1, Ordering::Relaxed);
-        if in_force.0 != both {
-            *in_force = Arc::new(RetentionInForce(both));
+        if self.in_force().rules.first() == Some(&confirmed) {
+            return;
         }
+        let confirmation =
+            Confirmation::read(&*self.documents, &confirmed).unwrap_or_else(|error| {
+                tracing::warn!(%error, "records expire only when the clock is trusted");
+                None
+            });
+        let mut rules = vec![confirmed, self.requested.clone()];
+        rules.dedup();
+        let mut in_force = self.in_force.lock();
+        self.is_waiting.store(rules.len() > 1, Ordering::Relaxed);
+        *in_force = Arc::new(RetentionInForce { rules, confirmation });
     }
 
     fn is_waiting(&self) -> bool {
@@ -95,19 +107,39 @@ impl Store {
         self.shared.retention.is_waiting()
     }
 
-    /// What the retention of the settings would delete; none if it is confirmed.
-    pub async fn retention_change(&self) -> Result<Option<RetentionChange>, String> {
-        self.blocking(|store| {
+    /// Counts what the retention of the settings would delete now, or at the time of an earlier
+    /// preview. Returns none if it is confirmed.
+    pub async fn retention_change(
+        &self,
+        previewed_at: Option<UnixNanos>,
+    ) -> Result<Option<RetentionChange>, String> {
+        self.blocking(move |store| {
             store.mode.catch_up(store);
             store.read_confirmed_retention().map_err(|error| error.to_string())?;
-            Ok(store.retention.is_waiting().then(|| store.preview_retention()))
+            let time = previewed_at.unwrap_or_else(|| store.shard_writer.clock.now());
+            Ok(store.retention.is_waiting().then(|| store.preview_retention(time)))
         })
         .await
     }
 
-    /// Confirms the retention of the settings.
-    pub async fn confirm_retention(&self) -> Result<(), String> {
-        self.blocking(|store| store.confirm_retention().map_err(|error| error.to_string())).await
+    /// Confirms the retention of the settings. The next purge deletes the records of the change.
+    pub async fn confirm_retention(&self, change: &RetentionChange) -> Result<(), String> {
+        let confirmation = Confirmation { time: change.time, before: change.before };
+        self.blocking(move |store| {
+            // The document comes first, because other nodes read it when the catalog has changed.
+            let RetentionGuard { documents, requested, .. } = &store.retention;
+            let save = || {
+                confirmation.save(&**documents, requested).map_err(|error| error.to_string())?;
+                store.confirm_retention().map_err(|error| error.to_string())
+            };
+
+            // A shorter retention is the remedy for a full disk, so it must work on one.
+            let mut reserve = store.disk_reserve.lock();
+            save().or_else(|error| if reserve.release() { save() } else { Err(error) })?;
+            store.closed.1.notify_all();
+            Ok(())
+        })
+        .await
     }
 }
 
@@ -122,6 +154,7 @@ impl StoreInner {
 
     /// Confirms a change that deletes nothing, or logs what it would delete.
     pub(super) fn tick_retention(&self) -> Result<(), CatalogError> {
+        self.read_confirmed_retention()?;
         if !self.is_older_data_readable() {
             return Ok(());
         }
@@ -134,11 +167,12 @@ impl StoreInner {
         if !self.retention.is_waiting() || examine_at.is_none_or(|time| now < time) {
             return Ok(());
         }
-        let change = self.count_expiring();
-        if change.records.is_empty() && change.failures.is_empty() {
+        if self.is_retention_harmless() {
             return self.confirm_harmless_retention();
         }
-        *examine_at = change.records.is_empty().then_some(now + RETRY_INTERVAL);
+        let change = self.count_expiring(self.shard_writer.clock.now());
+        let is_known = !change.records.is_empty() && change.failures.is_empty();
+        *examine_at = (!is_known).then_some(now + RETRY_INTERVAL);
         if self.metrics.retention_held.set(1) == 0 {
             tracing::error!(
                 "{change}, so they stay for now: correct the retention, confirm it with `needle \

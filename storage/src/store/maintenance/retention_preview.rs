@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use crate::model::{Signal, Tenant, UnixNanos};
-use crate::predicate::{Facet, Field, FieldTest, Predicate, Wildcard};
-use crate::read::snapshot::{Histogram, Search, Snapshot, TimeBuckets};
-use crate::retention::{Retention, RuleName};
+use crate::model::{RecordId, Tenant, UnixNanos};
+use crate::predicate::{Facet, Field};
+use crate::read::snapshot::{Histogram, ReadError, Search, Snapshot, TimeBuckets};
+use crate::retention::{AgeBand, Retention, RuleName};
 use crate::store::StoreInner;
 
 /// The search for the services of all rules ends after this time, without a warning.
@@ -16,16 +16,28 @@ const RULES_SEARCH_MAX: Duration = Duration::from_secs(30);
 /// The services that a line of the log names.
 const LOGGED_MAX: usize = 20;
 
-/// What the requested retention would delete, and the confirmed one does not.
+/// Explains a change that waits although it would delete nothing now.
+const CLOCK_IN_DOUBT: &str = "the newest record is ahead of the clock of the server, and by its \
+                              time the new retention would delete stored records";
+
+/// What a confirmation of the requested retention deletes: all stored records that are past it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetentionChange {
     /// Identifies the two retentions.
     pub id: String,
+    /// The time at which the age of the records is judged.
+    pub time: UnixNanos,
+    /// All records before this id were examined.
+    pub(super) before: RecordId,
+    /// The time of the oldest record.
+    pub oldest: Option<UnixNanos>,
+    /// The time of the newest record.
+    pub newest: Option<UnixNanos>,
     /// By tenant and service, the most records first.
     pub records: Vec<ExpiringRecords>,
     /// Why some records were not counted.
     pub failures: Vec<String>,
-    /// The rules that match no tenant or service.
+    /// The rules that match no tenant or service, and doubts about the clock.
     pub warnings: Vec<String>,
 }
 
@@ -42,8 +54,14 @@ pub struct ExpiringRecords {
 
 impl StoreInner {
     /// The change with its warnings.
-    pub(super) fn preview_retention(&self) -> RetentionChange {
-        RetentionChange { warnings: self.unmatched_rules(), ..self.count_expiring() }
+    pub(super) fn preview_retention(&self, time: UnixNanos) -> RetentionChange {
+        let mut change = self.count_expiring(time);
+        change.warnings = self.unmatched_rules();
+        if change.records.is_empty() && change.failures.is_empty() && !self.is_retention_harmless()
+        {
+            change.warnings.push(CLOCK_IN_DOUBT.to_owned());
+        }
+        change
     }
 
     /// Whether the oldest record may be past the requested retention.
@@ -52,30 +70,45 @@ impl StoreInner {
         let flushed = state.shards.extent().map(|all| all.time_min);
         let oldest = state.batches().map(|batch| batch.time_min).chain(flushed).min();
         drop(state);
-        oldest.is_some_and(|time| self.retention.requested.earliest_end(time) <= self.present())
+        oldest.is_some_and(|time| self.retention.requested.earliest_end(time) <= self.latest_time())
+    }
+
+    /// Whether it is certain that no record is past a duration that the change shortens.
+    ///
+    /// A record also counts if it seems to be past the confirmed retention. Otherwise a time far in
+    /// the future would make every change look harmless.
+    pub(super) fn is_retention_harmless(&self) -> bool {
+        let in_force = self.retention.in_force();
+        let latest = self.latest_time();
+        self.tenants_with_records().iter().all(|tenant| {
+            let confirmed = in_force.rules[0].of_tenant(tenant);
+            let requested = self.retention.requested.of_tenant(tenant);
+            let snapshot = self.snapshot(tenant);
+            let is_empty = |band: &AgeBand| {
+                let found = snapshot.search(&first_of(band, true), &|| self.is_closing());
+                found.is_ok_and(|it| it.records.is_empty() && it.coverage.failures.is_empty())
+            };
+            confirmed == requested
+                || requested.shortened_at(&confirmed, latest).iter().all(is_empty)
+        })
     }
 
     /// The change without its warnings.
-    pub(super) fn count_expiring(&self) -> RetentionChange {
+    pub(super) fn count_expiring(&self, time: UnixNanos) -> RetentionChange {
         let in_force = self.retention.in_force();
-        let rules = serde_json::to_vec(&in_force.0).expect("a retention is a plain struct");
+        let rules = serde_json::to_vec(&in_force.rules).expect("a retention is a plain struct");
         let id = blake3::hash(&rules).to_hex()[..16].to_owned();
-        let mut change = RetentionChange { id, ..RetentionChange::default() };
-        let now = self.present();
+        let before = self.state.read().next_record;
+        let mut change = RetentionChange { id, time, before, ..RetentionChange::default() };
+
         for tenant in self.tenants_with_records() {
-            let confirmed = in_force.0[0].of_tenant(&tenant);
-            let requested = self.retention.requested.of_tenant(&tenant);
-            if confirmed == requested {
-                continue;
+            let bands = self.retention.requested.of_tenant(&tenant).expired_at(time);
+            let snapshot = self.snapshot(&tenant);
+            if change.add(&tenant, &snapshot, &bands, &|| self.is_closing()).is_err() {
+                change.failures.push("the server is shutting down".to_owned());
             }
-            let mut ages =
-                Ages { store: self, snapshot: self.snapshot(&tenant), now, failures: Vec::new() };
-            let counts = ages.newly_expired(&confirmed, &requested);
-            let counted =
-                |(service, count)| ExpiringRecords { tenant: tenant.clone(), service, count };
-            change.records.extend(counts.into_iter().filter(|(_, count)| *count > 0).map(counted));
-            change.failures.extend(ages.failures);
         }
+
         change.failures.sort();
         change.failures.dedup();
         change.records.sort_by_key(|records| std::cmp::Reverse(records.count));
@@ -118,73 +151,71 @@ impl StoreInner {
         in_memory.chain(in_log).chain(state.tenants()).collect()
     }
 
-    /// The current time. A clock that is behind the newest record would hide what expires.
-    fn present(&self) -> UnixNanos {
+    /// The latest time that the clock or a record states. Either of them may be the wrong one.
+    fn latest_time(&self) -> UnixNanos {
         let newest = self.state.read().newest(UnixNanos::MAX);
         self.shard_writer.clock.now().max(newest.unwrap_or_default())
     }
 }
 
-/// Counts the records of one tenant by their age.
-struct Ages<'s> {
-    store: &'s StoreInner,
-    snapshot: Snapshot,
-    now: UnixNanos,
-    failures: Vec<String>,
-}
+impl RetentionChange {
+    /// The number of its records.
+    pub fn count(&self) -> u64 {
+        self.records.iter().map(|records| records.count).sum()
+    }
 
-impl Ages<'_> {
-    /// For each service, the records that only the second retention lets expire.
-    fn newly_expired(&mut self, before: &Retention, after: &Retention) -> BTreeMap<String, u64> {
-        let mut expired = BTreeMap::new();
-        for signal in Signal::ALL {
-            if after.durations_ms(signal).next().is_none() {
-                continue;
+    /// Adds the expired records of one tenant.
+    fn add(
+        &mut self,
+        tenant: &Tenant,
+        snapshot: &Snapshot,
+        bands: &[AgeBand],
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(), ReadError> {
+        let mut by_service: BTreeMap<String, u64> = BTreeMap::new();
+        for band in bands {
+            let histogram = Histogram {
+                predicate: band.predicate.clone(),
+                start: band.start,
+                end: Some(band.end),
+                buckets: TimeBuckets::ONE,
+                by: Some(Facet::First(vec![Field::Service])),
+                measure: None,
+            };
+            let counts = snapshot.histogram(&histogram, cancelled)?;
+            self.failures.extend(counts.coverage.failures);
+            if !counts.overflow.is_empty() {
+                self.failures.push("too many services".to_owned());
             }
-            let shortest = after.durations_ms(signal).min().unwrap_or_default();
-            let durations = before.durations_ms(signal).chain(after.durations_ms(signal));
-            let durations: BTreeSet<u64> = durations.filter(|kept| *kept >= shortest).collect();
-            let older: BTreeMap<u64, _> =
-                durations.into_iter().map(|kept| (kept, self.older_than(signal, kept))).collect();
-            for service in older[&shortest].keys() {
-                let past = |retention: &Retention| {
-                    let kept = retention.kept_ms(signal, service)?.max(shortest);
-                    older[&kept].get(service).copied()
-                };
-                let count = past(after).unwrap_or(0).saturating_sub(past(before).unwrap_or(0));
-                *expired.entry(service.clone()).or_default() += count;
+            for group in counts.groups.iter().filter(|group| group.total() > 0) {
+                *by_service.entry(group.value.clone().unwrap_or_default()).or_default() +=
+                    group.total();
+            }
+
+            for ascending in [true, false] {
+                let found = snapshot.search(&first_of(band, ascending), cancelled)?;
+                let time = found.records.first().map(|record| record.common().time);
+                self.oldest = self.oldest.into_iter().chain(time).min();
+                self.newest = self.newest.max(time);
             }
         }
-        expired
-    }
 
-    /// For each service, the records of a signal that have at least this age.
-    fn older_than(&mut self, signal: Signal, age_ms: u64) -> BTreeMap<String, u64> {
-        let Some(last) = self.now.0.checked_sub(age_ms.saturating_mul(1_000_000)) else {
-            return BTreeMap::new();
-        };
-        let by_service = Histogram {
-            predicate: Predicate::Signal(signal),
-            start: None,
-            end: Some(UnixNanos(last + 1)),
-            buckets: TimeBuckets::ONE,
-            by: Some(Facet::First(vec![Field::Service])),
-            measure: None,
-        };
-        let Ok(counts) = self.snapshot.histogram(&by_service, &|| self.store.is_closing()) else {
-            self.failures.push("the server is shutting down".to_owned());
-            return BTreeMap::new();
-        };
-        self.failures.extend(counts.coverage.failures);
-        self.failures.extend(counts.overflow.first().map(|_| "too many services".to_owned()));
-        counts.groups.iter().map(|it| (it.value.clone().unwrap_or_default(), it.total())).collect()
+        for (service, count) in by_service {
+            self.records.push(ExpiringRecords { tenant: tenant.clone(), service, count });
+        }
+        Ok(())
     }
 }
 
-/// Whether it is certain that no record is of a service.
+/// The search for the oldest or the newest record of a band.
+fn first_of(band: &AgeBand, ascending: bool) -> Search {
+    let predicate = band.predicate.clone();
+    Search { predicate, start: band.start, end: Some(band.end), ascending, after: None, limit: 1 }
+}
+
+/// Whether it is certain that no record has a name as its service or its sender.
 fn lacks(snapshot: &Snapshot, service: &RuleName, cancelled: &dyn Fn() -> bool) -> bool {
-    let test = FieldTest::Wildcard(Wildcard::new(&service.to_string()));
-    let predicate = Predicate::Field { field: Field::Service, test };
+    let predicate = service.named_records();
     let search =
         Search { predicate, start: None, end: None, ascending: false, after: None, limit: 1 };
     snapshot.search(&search, cancelled).is_ok_and(|found| found.records.is_empty())
@@ -192,6 +223,9 @@ fn lacks(snapshot: &Snapshot, service: &RuleName, cancelled: &dyn Fn() -> bool) 
 
 impl fmt::Display for RetentionChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.records.is_empty() && self.failures.is_empty() {
+            return f.write_str(CLOCK_IN_DOUBT);
+        }
         if self.records.is_empty() {
             let reasons = self.failures.join("; ");
             return write!(
@@ -199,7 +233,7 @@ impl fmt::Display for RetentionChange {
                 "the new retention may delete records that cannot be read ({reasons})"
             );
         }
-        let all: u64 = self.records.iter().map(|records| records.count).sum();
+        let all = self.count();
         let named = self.records.iter().take(LOGGED_MAX).map(|records| {
             let ExpiringRecords { tenant, service, count } = records;
             format!("{count} of {service:?} in tenant {}", tenant.as_str())

@@ -3,6 +3,7 @@
 
 mod compound;
 mod failing_reads;
+mod wrong_clocks;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -529,7 +530,8 @@ async fn a_shorter_retention_waits_even_for_one_record_but_not_for_none() {
         assert_eq!(test_store.store().retention_is_waiting(), waits);
         assert_eq!(test_store.bodies(), ["old", "young", "news"]);
     }
-    test_store.store().confirm_retention().await.unwrap();
+    let change = test_store.store().retention_change(None).await.unwrap().unwrap();
+    test_store.store().confirm_retention(&change).await.unwrap();
     test_store.run_maintenance();
     assert_eq!(test_store.bodies(), ["young", "news"]);
 }

@@ -1,19 +1,23 @@
 //! Implements `DELETE /api/v1/records` and `/api/v1/admin/retention`.
 
+use std::ops::Range;
+
 use axum::response::Response;
 use needle_api::{DeleteAnswer, RetentionAnswer};
-use needle_query::DeleteRequest;
-use needle_query::model::RecordId;
+use needle_query::{DeleteBy, DeleteRequest, DeletionMark, RetentionMark};
 use serde::Deserialize;
 
 use super::call::{Call, InRange};
 use super::parameters::{
     CurrentTenant, NoParameters, Parameters, RangeParameters, TimeoutParameter, boolean, non_empty,
-    number,
 };
 use super::response;
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
+
+/// Numbers that are nanoseconds before March 1973, and so plainly a time in a larger unit. Clients
+/// write 0 or 1 for "from the beginning".
+const TOO_FEW_NANOS: Range<u64> = 2..100_000_000_000_000_000;
 
 /// Parameters of a deletion.
 #[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
@@ -27,7 +31,10 @@ pub(crate) struct DeleteParameters {
     /// Whether to only count the records; `false` by default.
     #[param(value_type = Option<bool>)]
     dry_run: Option<String>,
-    /// With `q`: `before` of a dry run, to delete only the records that it has counted.
+    /// With `q`: `origin` reads names such as `service` as the filter of a role does, and `mention`
+    /// as a search does. Without it, both must select the same records.
+    by: Option<String>,
+    /// `before` of a dry run, to delete only what that has counted.
     before: Option<String>,
 }
 
@@ -46,20 +53,28 @@ pub(crate) struct DeleteParameters {
 )]
 pub(crate) async fn delete(
     InRange(call, parameters): InRange<DeleteParameters>,
+    Parameters(range): Parameters<RangeParameters>,
 ) -> Result<Response, ApiError> {
     call.web.require_no_filter()?;
     // A client that writes `dry_run` without a value wants no deletion.
     let is_dry_run = boolean("dry_run", parameters.dry_run.clone(), parameters.dry_run.is_some())?;
+    check_bound("start", range.start)?;
+    check_bound("end", range.end)?;
+    let mark = mark("before", parameters.before.clone(), DeletionMark::parse)?;
     let request = request(&call, parameters).await?;
     if is_dry_run {
-        return call.json(call.web.engine().preview_deletion(&call.tenant, request)).await;
+        return call.json(call.web.engine().preview_deletion(&call.tenant, request, mark)).await;
     }
+
     let Call { web, tenant, .. } = call;
     // A deletion goes on if its client leaves, so its task also logs it.
     let deletion = tokio::spawn(async move {
-        let answer = web.engine().delete(&tenant, request.clone()).await;
+        let answer = web.engine().delete(&tenant, request.clone(), mark).await;
         let what = request.without_values(answer.as_ref().is_ok_and(|it| it.deleted > 0));
         let outcome = match &answer {
+            Ok(DeleteAnswer { deleted, dead_letters: letters @ 1.., .. }) => {
+                format!("{deleted} records, {letters} dead letters")
+            }
             Ok(answer) => format!("{} records", answer.deleted),
             Err(error @ needle_query::QueryError::Storage(_)) => format!("failed: {error}"),
             // The reason may repeat the condition.
@@ -72,17 +87,49 @@ pub(crate) async fn delete(
     Ok(response::json(move || answer).await)
 }
 
+/// Refuses an end of the time range that a search accepts, but that is probably a mistake.
+fn check_bound(name: &'static str, text: Option<String>) -> Result<(), ApiError> {
+    let Some(value) = text else { return Ok(()) };
+    let hint = if value.is_empty() {
+        "give a time, or leave the parameter out to delete without this bound"
+    } else if value.parse().is_ok_and(|number: u64| TOO_FEW_NANOS.contains(&number)) {
+        "it looks like seconds, milliseconds or microseconds: give unix nanoseconds or RFC 3339"
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::Parameter { name, value, hint: hint.to_owned() })
+}
+
+/// Parses the mark of a preview. An empty one is refused, because it would widen the removal.
+fn mark<T>(
+    name: &'static str,
+    text: Option<String>,
+    parse: fn(&str) -> Option<T>,
+) -> Result<Option<T>, ApiError> {
+    let Some(value) = text else { return Ok(None) };
+    let hint = format!("use `{name}` from the answer of the preview");
+    parse(&value).map(Some).ok_or(ApiError::Parameter { name, value, hint })
+}
+
 async fn request(call: &Call, parameters: DeleteParameters) -> Result<DeleteRequest, ApiError> {
     let refused = |value, hint: &str| ApiError::Parameter { name: "id", value, hint: hint.into() };
-    let has_range = call.start.is_some() || call.end.is_some() || parameters.before.is_some();
-    let before = number("before", parameters.before, usize::MAX)?.map(|id| RecordId(id as u64));
+    let by = match parameters.by.as_deref() {
+        None => None,
+        Some("origin") => Some(DeleteBy::Origin),
+        Some("mention") => Some(DeleteBy::Mention),
+        Some(other) => {
+            let hint = "use origin or mention".to_owned();
+            return Err(ApiError::Parameter { name: "by", value: other.to_owned(), hint });
+        }
+    };
+    let has_scope = call.start.is_some() || call.end.is_some() || by.is_some();
     match (non_empty(parameters.id), parameters.q) {
         (None, Some(q)) => {
-            Ok(DeleteRequest::Matching(call.scope("delete", Some(&q)).await?.into(), before))
+            Ok(DeleteRequest::Matching(call.scope("delete", Some(&q)).await?.into(), by))
         }
-        (Some(id), None) if !has_range => Ok(DeleteRequest::Id(id)),
+        (Some(id), None) if !has_scope => Ok(DeleteRequest::Id(id)),
         (Some(id), _) => {
-            Err(refused(id, "it takes no `q`, `start`, `end` or `before`: write id:… in `q`"))
+            Err(refused(id, "it takes no `q`, `start`, `end` or `by`: write id:… in `q`"))
         }
         (None, None) => Err(refused(
             String::new(),
@@ -116,6 +163,8 @@ pub(crate) async fn retention(
 pub(crate) struct ConfirmParameters {
     /// The id of the change, from `GET /api/v1/admin/retention`.
     change: String,
+    /// `preview` of the same answer, to delete only what that has counted.
+    preview: Option<String>,
 }
 
 /// Confirms a change of the retention. The server then deletes the expired records.
@@ -126,18 +175,19 @@ pub(crate) struct ConfirmParameters {
     params(ConfirmParameters),
     responses(
         (status = 200, description = "The change is confirmed", body = RetentionAnswer),
-        (status = 400, description = "No change with this id waits", body = ErrorBody)
+        (status = 400, description = "No change with this id waits, or it deletes more than its preview", body = ErrorBody)
     )
 )]
 pub(crate) async fn confirm_retention(
     web: Web,
     CurrentTenant(tenant): CurrentTenant,
-    Parameters(ConfirmParameters { change }): Parameters<ConfirmParameters>,
+    Parameters(ConfirmParameters { change, preview }): Parameters<ConfirmParameters>,
 ) -> Result<Response, ApiError> {
     web.require_whole_server(&tenant)?;
+    let mark = mark("preview", preview, RetentionMark::parse)?;
     // As a deletion, it goes on if its client leaves.
     let confirmation = tokio::spawn(async move {
-        let answer = web.engine().confirm_retention(&change).await?;
+        let answer = web.engine().confirm_retention(&change, mark).await?;
         web.audit(
             "retention.confirm",
             &tenant,

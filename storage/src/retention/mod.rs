@@ -1,4 +1,10 @@
 //! Defines how long records are kept.
+//!
+//! The *sender* of a record is the service that its envelope names, if its line names another one.
+//! The longer retention of the two counts.
+
+mod confirmation;
+mod selection;
 
 use std::borrow::Cow;
 use std::fmt;
@@ -6,8 +12,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Signal, Tenant, UnixNanos};
+use crate::model::{SENDER_KEY, Signal, Tenant, UnixNanos, Value};
 use crate::predicate::Wildcard;
+
+pub(crate) use confirmation::Confirmation;
+pub(crate) use selection::AgeBand;
 
 /// How long records are kept, by signal, tenant and service. The age of a record counts from its
 /// own time, of a span from its start. Ask [`Retention::of_tenant`] when records expire.
@@ -61,7 +70,30 @@ pub enum RuleName {
 /// The retention by which records expire. While a change waits for its confirmation, a record stays
 /// until both the confirmed and the requested retention let it expire.
 #[derive(Debug)]
-pub(crate) struct RetentionInForce(pub(crate) Vec<Retention>);
+pub(crate) struct RetentionInForce {
+    /// The confirmed retention, and then the requested one if it differs.
+    pub(crate) rules: Vec<Retention>,
+    /// Set if an admin has confirmed the first of them.
+    pub(crate) confirmation: Option<Confirmation>,
+}
+
+/// The names that decide how long a record is kept.
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceNames<'a> {
+    /// The service of the record.
+    pub service: &'a str,
+    /// Its sender, from [`sender_of`].
+    pub sender: Option<&'a str>,
+}
+
+/// Reads the sender from a resource in typed JSON.
+pub fn sender_of(resource: &str) -> Option<String> {
+    // Most resources can be skipped without parsing them.
+    if !resource.contains(SENDER_KEY) {
+        return None;
+    }
+    Some(Value::from_json(resource).ok()?.get(SENDER_KEY)?.text())
+}
 
 impl Retention {
     /// The retention of a service whose records never expire although others do.
@@ -101,6 +133,15 @@ impl Retention {
         own.or(self.of(signal)).filter(|kept| *kept != Retention::FOREVER_MS)
     }
 
+    /// How long a record is kept, in milliseconds; `None`: it never expires.
+    pub fn record_kept_ms(&self, signal: Signal, names: ServiceNames<'_>) -> Option<u64> {
+        let of_service = self.kept_ms(signal, names.service)?;
+        match names.sender {
+            Some(sender) => Some(of_service.max(self.kept_ms(signal, sender)?)),
+            None => Some(of_service),
+        }
+    }
+
     /// The durations after which some records of a signal expire, in milliseconds.
     pub(crate) fn durations_ms(&self, signal: Signal) -> impl Iterator<Item = u64> {
         self.all(signal).flatten().filter(|kept| *kept != Retention::FOREVER_MS)
@@ -114,8 +155,8 @@ impl Retention {
     }
 
     /// When a record expires.
-    fn end(&self, signal: Signal, service: &str, time: UnixNanos) -> UnixNanos {
-        self.kept_ms(signal, service).map_or(UnixNanos::MAX, |kept| later(time, kept))
+    fn end(&self, signal: Signal, names: ServiceNames<'_>, time: UnixNanos) -> UnixNanos {
+        self.record_kept_ms(signal, names).map_or(UnixNanos::MAX, |kept| later(time, kept))
     }
 
     /// When the last records of a signal with this time expire, whatever their service.
@@ -205,22 +246,27 @@ impl Retention {
 impl RetentionInForce {
     /// The retention of one tenant.
     pub(crate) fn of_tenant(self: &Arc<Self>, tenant: &Tenant) -> Arc<RetentionInForce> {
-        if self.0.iter().all(|it| it.tenants.is_empty()) {
+        if self.rules.iter().all(|it| it.tenants.is_empty()) {
             return self.clone();
         }
-        Arc::new(RetentionInForce(
-            self.0.iter().map(|it| it.of_tenant(tenant).into_owned()).collect(),
-        ))
+        let rules = self.rules.iter().map(|it| it.of_tenant(tenant).into_owned()).collect();
+        Arc::new(RetentionInForce { rules, confirmation: self.confirmation })
     }
 
     /// Keeps only those records of a tenant that a rule for it or their service keeps for ever.
     pub(crate) fn only_for_ever(&self, tenant: &Tenant) -> RetentionInForce {
-        RetentionInForce(self.0.iter().map(|it| it.only_for_ever(tenant)).collect())
+        let rules = self.rules.iter().map(|it| it.only_for_ever(tenant)).collect();
+        RetentionInForce { rules, confirmation: None }
     }
 
     /// When a record expires.
-    pub(crate) fn end(&self, signal: Signal, service: &str, time: UnixNanos) -> UnixNanos {
-        self.latest(|it| it.end(signal, service, time))
+    pub(crate) fn end(
+        &self,
+        signal: Signal,
+        names: ServiceNames<'_>,
+        time: UnixNanos,
+    ) -> UnixNanos {
+        self.latest(|it| it.end(signal, names, time))
     }
 
     /// A time at which all records of a signal with this time are expired.
@@ -239,7 +285,7 @@ impl RetentionInForce {
     }
 
     fn latest(&self, end: impl Fn(&Retention) -> UnixNanos) -> UnixNanos {
-        self.0.iter().map(end).max().unwrap_or(UnixNanos::MAX)
+        self.rules.iter().map(end).max().unwrap_or(UnixNanos::MAX)
     }
 }
 

@@ -1,0 +1,144 @@
+//! Lists the records of a deletion, and describes them in the same pass.
+
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use needle_storage::model::{RecordId, RecordsView, Tenant, UnixNanos, column};
+use needle_storage::predicate::{IdTest, MatchedTexts};
+use needle_storage::{ColumnScan, DeletedRanges, DeletedRecords, RecordList, Search};
+
+use super::FoundDeletion;
+use crate::engine::context::QueryContext;
+use crate::error::QueryError;
+use crate::output::completeness::completeness;
+use crate::response::{DeleteAnswer, MatchedText, RecordsOfService};
+
+/// The size of the list of one deletion: at least 16 million records, and up to 256 million that
+/// have arrived one after another.
+const LIST_BYTES_MAX: usize = 32 << 20;
+/// The different texts that are counted.
+const COUNTED_TEXTS_MAX: usize = 10_000;
+/// The different texts in an answer.
+const SHOWN_TEXTS_MAX: usize = 100;
+
+/// Where the records of a deletion are searched.
+pub(super) struct Listing<'a> {
+    pub(super) context: &'a QueryContext,
+    pub(super) tenant: &'a Tenant,
+    /// The records from this id on are left out.
+    pub(super) until: RecordId,
+    /// Whether the answer has the texts that matched.
+    pub(super) with_texts: bool,
+}
+
+/// The records that a scan has found so far.
+#[derive(Default)]
+struct Matches {
+    records: RecordList,
+    ranges: DeletedRanges,
+    by_service: BTreeMap<String, u64>,
+    by_text: BTreeMap<String, u64>,
+    oldest: Option<UnixNanos>,
+    newest: Option<UnixNanos>,
+}
+
+impl Listing<'_> {
+    /// Lists the matches of a search. With an id, it lists only those that its tombstone hides.
+    pub(super) fn list(
+        &self,
+        search: Search,
+        id: Option<&IdTest>,
+    ) -> Result<FoundDeletion, QueryError> {
+        let Listing { context, tenant, until, with_texts } = *self;
+        let scan = ColumnScan {
+            predicate: &search.predicate,
+            start: search.start,
+            end: search.end,
+            columns: &[column::RECORD_ID, column::SERVICE_NAME, column::TIMESTAMP],
+            attributes: &[],
+            also: (with_texts || id.is_some()).then_some(&search.predicate),
+        };
+        let texts = with_texts.then(|| MatchedTexts::of(&search.predicate));
+
+        let mut matches = Matches::default();
+        let is_full = Cell::new(false);
+        let stops = || is_full.get() || context.cancelled()();
+        let scanned = context.snapshot.scan_columns(&scan, &stops, &mut |view, rows| {
+            let mut rows = rows.to_vec();
+            rows.retain(|row| view.record_id(*row as usize) < until);
+            if let Some(hidden) = id.map(|id| id.rows_with_terms(view)) {
+                rows.retain(|row| hidden.binary_search(row).is_ok());
+            }
+            matches.add(view, &rows, texts.as_ref());
+            is_full.set(matches.records.stored_bytes() > LIST_BYTES_MAX);
+        });
+        if is_full.get() {
+            return Err(QueryError::TooLarge(format!(
+                "nothing was deleted: more than {} records match: delete shorter time ranges, one \
+                 after another",
+                matches.records.count()
+            )));
+        }
+
+        let records = DeletedRecords::Listed(matches.records.clone());
+        let ranges = matches.ranges.clone();
+        let answer =
+            DeleteAnswer { completeness: completeness(&scanned?), ..matches.answer(tenant) };
+        Ok(FoundDeletion {
+            records,
+            ranges,
+            search,
+            snapshot: context.snapshot.clone(),
+            until,
+            answer,
+        })
+    }
+}
+
+impl Matches {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32], texts: Option<&MatchedTexts<'_>>) {
+        self.records.extend(rows.iter().map(|row| view.record_id(*row as usize)));
+        for row in rows.iter().map(|row| *row as usize) {
+            self.ranges.add(view, row);
+            let time = view.time(row);
+            self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
+            self.newest = self.newest.max(Some(time));
+            match self.by_service.get_mut(view.service(row)) {
+                Some(count) => *count += 1,
+                None => _ = self.by_service.insert(view.service(row).to_owned(), 1),
+            }
+        }
+
+        let Some(texts) = texts else { return };
+        for (_, text) in texts.of_rows(view, rows) {
+            if self.by_text.len() < COUNTED_TEXTS_MAX || self.by_text.contains_key(&text) {
+                *self.by_text.entry(text).or_default() += 1;
+            }
+        }
+    }
+
+    fn answer(self, tenant: &Tenant) -> DeleteAnswer {
+        let of_service = |(service, records)| RecordsOfService {
+            tenant: tenant.as_str().to_owned(),
+            service,
+            records,
+        };
+        let of_text = |(text, records)| MatchedText { text, records };
+        DeleteAnswer {
+            matched: self.records.count(),
+            services: most_first(self.by_service).map(of_service).collect(),
+            oldest: self.oldest,
+            newest: self.newest,
+            has_more_texts: self.by_text.len() > SHOWN_TEXTS_MAX,
+            texts: most_first(self.by_text).take(SHOWN_TEXTS_MAX).map(of_text).collect(),
+            ..DeleteAnswer::default()
+        }
+    }
+}
+
+fn most_first(counts: BTreeMap<String, u64>) -> impl Iterator<Item = (String, u64)> {
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    counts.into_iter()
+}

@@ -1,0 +1,195 @@
+//! Finds the records of a deletion, and refuses a condition that may mean other records than its
+//! author wants.
+
+mod listing;
+
+use std::sync::Arc;
+
+use needle_storage::model::{RecordId, Tenant, UnixNanos};
+use needle_storage::predicate::{IdKind, IdTest, Predicate};
+use needle_storage::{DeletedRanges, DeletedRecords, Search, Snapshot};
+
+use super::QueryEngine;
+use crate::error::QueryError;
+use crate::response::{DeleteAnswer, Scope};
+use crate::search::warnings;
+use listing::Listing;
+
+/// The records to delete.
+#[derive(Clone, Debug)]
+pub enum DeleteRequest {
+    /// Those that carry an id, in any format.
+    Id(String),
+    /// Those that match a condition. Without a reading, both readings must select the same records.
+    Matching(Box<Scope>, Option<DeleteBy>),
+}
+
+/// How a condition reads a name such as `service` or `namespace`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeleteBy {
+    /// As the filter of a role does: where a record comes from.
+    Origin,
+    /// As a search does: what its line says comes first.
+    Mention,
+}
+
+/// The records of a deletion that has not happened yet.
+pub(crate) struct FoundDeletion {
+    pub(crate) records: DeletedRecords,
+    pub(crate) ranges: DeletedRanges,
+    /// Selects them in `snapshot`.
+    pub(crate) search: Search,
+    pub(crate) snapshot: Arc<Snapshot>,
+    /// The records from this id on were not examined.
+    pub(crate) until: RecordId,
+    /// The answer of a dry run.
+    pub(crate) answer: DeleteAnswer,
+}
+
+impl QueryEngine {
+    /// Finds the records of a request among those before the id `until`.
+    pub(crate) async fn find_deletion(
+        &self,
+        tenant: &Tenant,
+        request: DeleteRequest,
+        until: RecordId,
+        with_texts: bool,
+    ) -> Result<FoundDeletion, QueryError> {
+        let own = tenant.clone();
+        self.run("delete", tenant, move |context| {
+            let examined = until.min(context.snapshot.next_record_id());
+            let listing = Listing { context: &context, tenant: &own, until: examined, with_texts };
+            match &request {
+                DeleteRequest::Id(id) => {
+                    let test = id_test(id)?;
+                    let records = DeletedRecords::WithIds { terms: test.terms(), before: until };
+                    let search = unlimited(Predicate::Id(test.clone()), None, None);
+                    Ok(FoundDeletion { records, ..listing.list(search, Some(&test))? })
+                }
+                DeleteRequest::Matching(scope, by) => find_matching(&listing, scope, *by),
+            }
+        })
+        .await
+    }
+}
+
+/// Finds the records of a condition.
+fn find_matching(
+    listing: &Listing<'_>,
+    scope: &Scope,
+    by: Option<DeleteBy>,
+) -> Result<FoundDeletion, QueryError> {
+    let Scope { ref query, start, end } = *scope;
+    let context = listing.context;
+    let selection = context.select(query, start, end)?;
+    let of_origin = || context.select(&query.by_origin(), start, end).map(|it| it.filter);
+    let filter = match by {
+        Some(DeleteBy::Origin) => of_origin()?,
+        Some(DeleteBy::Mention) | None => selection.filter.clone(),
+    };
+    let mut found = listing.list(unlimited(filter.clone(), start, end), None)?;
+
+    // Without a match, a field may be unknown because an earlier call has deleted it.
+    let unknown = context.warnings_on_fields(&selection.filter);
+    if found.answer.matched > 0 && !unknown.is_empty() {
+        return Err(unclear(&unknown.join("; ")));
+    }
+
+    // A negation matches the values that it cannot compare.
+    for ((name, _), skipped) in context.skipped_by(&query.steps, &selection.filter) {
+        let both = Predicate::And(vec![filter.clone(), skipped]);
+        if context.snapshot.count(&both, start, end, &context.cancelled())?.0 > 0 {
+            return Err(unclear(&format!(
+                "the condition matches records whose `{name}` it cannot compare: check the value \
+                 in the condition"
+            )));
+        }
+    }
+
+    // The author may have the records of a role in mind, or those of a search.
+    if by.is_none() && query.may_name_origin() {
+        let without_texts = Listing { with_texts: false, ..*listing };
+        let other = without_texts.list(unlimited(of_origin()?, start, end), None)?;
+        if other.records != found.records {
+            return Err(unclear(&format!(
+                "the condition selects different records by origin ({}) and by mention ({}): add \
+                 `--by origin` for where records come from, as in a role, or `--by mention` for \
+                 what their lines say, as in a search (in the API: by=origin, by=mention)",
+                other.answer.matched, found.answer.matched
+            )));
+        }
+    }
+
+    selection.count_skipped((start, end));
+    found.answer.notes = [context.report.take_notes(), unknown].concat();
+    Ok(found)
+}
+
+impl DeleteRequest {
+    /// Refuses what its text alone shows to be empty, or only partly understood.
+    pub(crate) fn check(&self) -> Result<(), QueryError> {
+        let query = match self {
+            DeleteRequest::Id(id) => return id_test(id).map(drop),
+            DeleteRequest::Matching(scope, _) => &scope.query,
+        };
+        if !query.steps.is_empty() || query.asks_for_patterns() || query.is_pasted() {
+            return Err(unclear(
+                "a deletion takes a condition in needle's language, without steps",
+            ));
+        }
+        if is_always_true(query.filter()) {
+            return Err(unclear("the condition is empty or matches every record"));
+        }
+        if lacks_value(query.text()) {
+            return Err(unclear("a field has no value after its `:`: add it, or use quotes"));
+        }
+        let doubts = [query.hints(), &warnings::of(query.filter(), &[], true, |_| None)].concat();
+        doubts.first().map_or(Ok(()), |doubt| Err(unclear(doubt)))
+    }
+
+    /// Describes it for the audit log. A condition may be a secret, so only its fields are named.
+    /// What has deleted nothing may be a secret in the wrong place, and is not named at all.
+    pub fn without_values(&self, has_deleted: bool) -> String {
+        match (self, has_deleted) {
+            (DeleteRequest::Id(id), true) => format!("id {id}"),
+            (DeleteRequest::Id(_), false) => "an id".to_owned(),
+            (DeleteRequest::Matching(scope, _), true) => {
+                let names = warnings::tested_names(scope.query.filter());
+                format!("condition on {}", Vec::from_iter(names).join(", "))
+            }
+            (DeleteRequest::Matching(..), false) => "a condition".to_owned(),
+        }
+    }
+}
+
+/// Whether a word outside of quotes ends with `:`. A search takes `user.id:` for a word.
+fn lacks_value(condition: &str) -> bool {
+    let unescaped = condition.replace("\\\\", "_").replace("\\\"", "_");
+    let unquoted = Vec::from_iter(unescaped.split('"').step_by(2)).join("_");
+    unquoted.split(|it: char| it.is_whitespace() || it == ')').any(|word| word.ends_with(':'))
+}
+
+fn id_test(id: &str) -> Result<IdTest, QueryError> {
+    IdTest::exact(IdKind::Any, id).ok_or_else(|| {
+        QueryError::Parameter(format!(
+            "{id:?} is not an id: use a trace, request or span id of at most 256 bytes"
+        ))
+    })
+}
+
+fn unclear(reason: &str) -> QueryError {
+    QueryError::Parameter(format!("nothing was deleted: {reason}"))
+}
+
+fn is_always_true(condition: &Predicate) -> bool {
+    match condition {
+        Predicate::All => true,
+        Predicate::And(all) => all.iter().all(is_always_true),
+        Predicate::Or(any) => any.iter().any(is_always_true),
+        _ => false,
+    }
+}
+
+fn unlimited(predicate: Predicate, start: Option<UnixNanos>, end: Option<UnixNanos>) -> Search {
+    Search { predicate, start, end, ascending: false, after: None, limit: usize::MAX }
+}
