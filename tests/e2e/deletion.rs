@@ -11,12 +11,12 @@ use crate::guard::{as_caller, send, token};
 use crate::harness::{Answer, Server, StopOnDrop, metric, needle, poll, request, run, stdout_of};
 use crate::otlp::{MS, configured, now};
 
-fn delete(server: &Server, parameters: &[(&str, &str)]) -> Answer {
+pub(crate) fn delete(server: &Server, parameters: &[(&str, &str)]) -> Answer {
     let url = format!("{}/api/v1/records", server.url());
     request("DELETE", url::Url::parse_with_params(&url, parameters).unwrap().as_str())
 }
 
-fn aged(days: u64, service: &str) -> Value {
+pub(crate) fn aged(days: u64, service: &str) -> Value {
     json!({"time": now() - days * 86_400_000 * MS, "service": service, "msg": "done"})
 }
 

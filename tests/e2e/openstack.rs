@@ -65,6 +65,16 @@ fn assert_round(round: u8) {
     for (id, expected) in requests.iter().take(5) {
         assert_command_line(&server, id, expected);
     }
+    assert_deletion_leaves_other_services(&server, "cinder/api");
+}
+
+fn assert_deletion_leaves_other_services(server: &Server, service: &str) {
+    let mut others = server.search("*");
+    let count = others.extract_if(.., |record| record["service"] == service).count();
+    assert!(count > 0);
+    stdout_of(&server.cli(&["delete", "--query", &format!("service:{service}"), "--yes"]));
+    stdout_of(&server.cli(&["flush", "--merge"]));
+    assert!(server.search("*") == others, "other records have changed");
 }
 
 /// The service `cinder/api` for the file `cinder/api.log.bzip2.out`.

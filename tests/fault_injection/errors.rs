@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::harness::{Process, StopOnDrop, let_pass, poll, try_get, try_post};
+use crate::harness::{Process, StopOnDrop, let_pass, poll, request, try_get, try_post};
 use crate::oracle::Verdict;
 use crate::program::{Life, Tally, live, mounted, start, url};
 use crate::random::Random;
@@ -260,6 +260,35 @@ logs = \"40s\"
             .then_some(())
     });
     assert!(!process.has_ended());
+}
+
+#[test]
+#[ignore = "needs tmpfs"]
+fn a_confirmed_retention_frees_a_full_disk_without_a_trusted_clock() {
+    let disk = Tmpfs::of("size=9m");
+    let storage = "[storage]\nwal_segment_bytes = 700000\ndisk_reserve_bytes = 500000";
+    let process = start(&disk.data(), settings(storage).path(), |_| {}).unwrap();
+    for batch in 0..4 {
+        post(&url(&process), &incompressible(batch)).expect(200);
+    }
+    request("POST", &format!("{}/api/v1/admin/flush", url(&process))).expect(200);
+    drop(process);
+
+    // The records must be older than the retention.
+    let_pass(Duration::from_secs(1));
+    let shorter = settings(&format!("retention = '1s'\n{storage}"));
+    let process = start(&disk.data(), shorter.path(), |_| {}).unwrap();
+    std::fs::write(disk.path().join("filler"), vec![0; 9 << 20]).unwrap_err();
+
+    let route = format!("{}/api/v1/admin/retention", url(&process));
+    let preview = request("GET", &route).expect(200);
+    let confirmation = format!("{route}?change={}", preview["change"].as_str().unwrap());
+    assert_eq!(request("POST", &confirmation).expect(200)["matched"], 2_000);
+    // This is more than the reserve file frees.
+    poll("free space", || {
+        let space = rustix::fs::statvfs(disk.path()).unwrap();
+        (space.f_bavail * space.f_frsize > 600_000).then_some(())
+    });
 }
 
 /// Fault 35: a file system on which no more files can be created.

@@ -19,6 +19,7 @@ pub mod protocols;
 pub mod random;
 pub mod recipes;
 pub mod relations;
+pub mod removal;
 pub mod senders;
 pub mod text_lines;
 pub mod tools;

@@ -1,0 +1,160 @@
+//! Tests that the server removes only what the operator meant.
+
+use std::path::PathBuf;
+
+use needle_test_support::removal::{Deployment, check_law};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::deletion::{aged, delete};
+use crate::harness::{Server, poll, repository, stdout_of};
+use crate::otlp::{MS, configured, now};
+
+struct OneServer {
+    settings: TempDir,
+    server: Server,
+}
+
+impl OneServer {
+    fn start(settings: &str) -> OneServer {
+        let (settings, server) = configured(settings);
+        OneServer { settings, server }
+    }
+}
+
+impl Deployment for OneServer {
+    fn token(&self, tenant: &str) -> String {
+        crate::guard::token(&self.server, "admin", tenant)
+    }
+
+    fn restart(&mut self, settings: &str) {
+        let file = self.settings.path().join("needle.toml");
+        std::fs::write(&file, settings).unwrap();
+        self.server.kill();
+        self.server.start_again_with(&["--config", file.to_str().unwrap()]);
+    }
+
+    fn urls(&self) -> Vec<String> {
+        vec![self.server.url()]
+    }
+
+    fn folder(&self) -> PathBuf {
+        self.server.data().to_owned()
+    }
+}
+
+#[test]
+fn what_disappears_is_what_the_preview_counted() {
+    check_law(&mut OneServer::start(""), 6);
+}
+
+#[test]
+fn a_record_of_next_year_confirms_no_slip_and_a_confirmation_applies_at_once() {
+    let mut one = OneServer::start("retention = '30d'");
+    let next_year = json!({"time": now() + 365 * 86_400_000 * MS, "msg": "early"});
+    one.server.send_lines(&[aged(20, "shop"), aged(1, "shop"), aged(0, "shop"), next_year]);
+    one.server.flush();
+    one.restart("retention = '12m'");
+    one.server.process().wait_for_text("would delete 2 stored records");
+
+    let confirmed = stdout_of(&one.server.cli(&["delete", "--retention", "--yes"]));
+    assert_eq!(confirmed, "confirmed: the server will delete 2 records\n");
+    poll("the purge", || (one.server.search("*").len() == 2).then_some(()));
+}
+
+#[test]
+fn a_record_that_only_its_sender_keeps_survives_a_crash_beside_a_rejected_one() {
+    let rules = "[retention]\nlogs = '30d'\nservices = [{ service = 'audit-*', logs = '99d' }]";
+    let mut one = OneServer::start(rules);
+    for lines in [json!([aged(400, "pay"), aged(40, "pay")]), json!([aged(50, "pay")])] {
+        let path = "/api/v1/logs?service=audit-api";
+        let answer = one.server.post(path, "application/json", lines.to_string()).json();
+        assert_eq!(answer["accepted"], 1, "{answer}");
+    }
+    let stored = one.server.search("*");
+    one.restart(rules);
+    assert_eq!(one.server.search("*"), stored);
+}
+
+#[test]
+fn a_deletion_asks_whether_origin_or_mention_is_meant() {
+    let server = Server::start();
+    let line = |origin: &str, mention: &str| {
+        let log = json!({"msg": format!("from {origin}"), "namespace": mention}).to_string();
+        json!({"log": log, "kubernetes": {"namespace_name": origin, "pod_name": "app-0"}})
+    };
+    server.send_lines(&[line("vault", "shop"), line("shop", "sessions"), line("web", "web")]);
+
+    let refused = server.cli(&["delete", "--query=namespace:shop", "--yes"]);
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(said.contains("--by origin") && said.contains("--by mention"), "{said}");
+    assert_eq!(server.search("*").len(), 3);
+
+    assert_eq!(delete(&server, &[("q", "namespace:web")]).expect(200)["deleted"], 1);
+    stdout_of(&server.cli(&["delete", "--query=namespace:shop", "--by=origin", "--yes"]));
+    let left = Vec::from_iter(server.search("*").iter().map(|it| it["body"].clone()));
+    assert_eq!(left, ["from vault"]);
+}
+
+#[test]
+fn a_preview_shows_the_texts_and_the_recipe_of_the_manual_matches_one_address() {
+    let server = Server::start();
+    let addresses =
+        ["LEE@example.com", "ann.lee@example.com", "lee@example.com", "lee@example.com.au"];
+    for to in addresses {
+        server.send_lines(&[
+            json!({"msg": format!("mail sent to {to}.")}),
+            json!({"msg": format!("fleet bounced:\n<{to}>")}),
+            json!({"msg": "queued", "to": to}),
+        ]);
+    }
+    let texts =
+        |q: &str| delete(&server, &[("q", q), ("dry_run", "true")]).expect(200)["texts"].clone();
+    let each = |texts: &[&str], records: u64| {
+        Value::from_iter(texts.iter().map(|text| json!({"text": text, "records": records})))
+    };
+    let manual = std::fs::read_to_string(repository().join("docs/retention.md")).unwrap();
+    let recipe = manual.split('\'').find(|part| part.starts_with("*:/(?i)")).unwrap();
+
+    for _ in ["in memory", "in a shard"] {
+        assert_eq!(texts(r#"*:"lee@example.com""#), each(&addresses, 3));
+        assert_eq!(texts("lee -queued"), each(&addresses, 2));
+        assert_eq!(texts("body:lee"), each(&addresses, 2));
+        assert_eq!(texts("to:lee@*"), each(&addresses[2..], 1));
+        assert_eq!(texts(recipe), each(&["LEE@example.com", "lee@example.com"], 3));
+        server.flush();
+    }
+    let shown = stdout_of(&server.cli(&["delete", "--query=lee", "--dry-run"]));
+    assert!(shown.contains("3  ann.lee@example.com\n") && shown.contains("oldest 2"), "{shown}");
+}
+
+#[test]
+fn a_bound_that_is_empty_or_not_in_nanoseconds_is_refused() {
+    let server = Server::start();
+    server.send_lines(&[aged(2, "calm"), aged(0, "calm")]);
+    let with = |name, value: &str| delete(&server, &[("q", "service:calm"), (name, value)]);
+    let hour_ago = now() - 3_600_000 * MS;
+    for name in ["start", "end"] {
+        for unit in [1_000, MS, 1_000 * MS] {
+            with(name, &(hour_ago / unit).to_string()).expect(400);
+        }
+    }
+    for name in ["start", "end", "before", "by"] {
+        with(name, "").expect(400);
+    }
+    assert_eq!(with("start", &hour_ago.to_string()).expect(200)["deleted"], 1);
+    assert_eq!(with("start", "0").expect(200)["deleted"], 1);
+}
+
+#[test]
+fn doctor_leaves_the_dead_letters() {
+    let server = Server::start();
+    let folder = server.data().join("_needle/dead-letter");
+    let letter = folder.join("01767323045000000000-logs-0-2.kafka");
+    std::fs::create_dir(folder).unwrap();
+    std::fs::write(&letter, "avro").unwrap();
+
+    let (report, _) = crate::doctor::examine(&server);
+    assert!(report.to_string().contains("found and deleted"), "{report}");
+    assert!(letter.exists());
+}
