@@ -119,6 +119,18 @@ fn a_stopped_cluster_moves_to_a_whole_copy_and_then_refuses_its_first_store() {
 }
 
 #[test]
+fn a_copy_from_just_before_a_clean_stop_is_refused_at_the_same_address() {
+    let cluster = Cluster::on_files();
+    let node = cluster.node("ingest");
+    copy_store_of_running(&cluster, &node);
+    node.send(&lines(0..10));
+    stop(node);
+    fs::remove_dir_all(cluster.path("store")).unwrap();
+    fs::rename(cluster.path("copy"), cluster.path("store")).unwrap();
+    assert_refused(&run(&mut cluster.serve("all")), BEHIND);
+}
+
+#[test]
 fn a_running_node_takes_no_records_while_its_address_leads_to_an_old_copy() {
     let cluster = Cluster::on_files();
     let node = cluster.node("ingest,query");

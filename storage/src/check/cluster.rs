@@ -23,6 +23,9 @@ use crate::store::cluster::{
 use crate::store::open::OpenError;
 use crate::wal::Frame;
 
+/// The first address after an upgrade from 0.2.0 is accepted although it lacks objects.
+const COPY_AGAIN: &str = "if --store is an incomplete copy, stop all nodes and complete it";
+
 /// Checks a cluster. An error means that it could not be examined.
 pub fn check_cluster(
     settings: &ClusterSettings,
@@ -64,6 +67,9 @@ pub fn check_cluster(
         match cluster.journal.read() {
             Err(JournalError::Damaged { path, found }) => check.report.damage(path, found, REPAIR),
             journal => drop(journal?),
+        }
+        for finding in check.report.findings.iter_mut().filter(|finding| finding.fix == RESTORE) {
+            finding.fix = format!("{COPY_AGAIN}; otherwise {RESTORE}");
         }
         check.identity();
         if BucketVersioning::read(&cluster.objects, &settings.store)? == BucketVersioning::Enabled {

@@ -26,6 +26,8 @@ const CLAIM_PERIOD: Duration = Duration::from_secs(6);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Other nodes wait so much longer than index nodes, which have the memory for a large catalog.
 const INDEX_NODES_FIRST: Duration = Duration::from_secs(2);
+/// How long the last entry of the journal may delay the stop of a node.
+const LAST_ENTRY_TIMEOUT: Duration = Duration::from_secs(1);
 
 const NO_JOURNAL: &str =
     "the journal is missing or damaged: run `needle repair`, which reads every shard";
@@ -76,6 +78,18 @@ impl Node {
             let pause = if reason.is_some() { interval / 2 } else { Duration::ZERO };
             store.closed_within(pause.max(POLL_INTERVAL));
             reported = reason;
+        }
+    }
+
+    /// Brings the journal up to date at a stop, so that every earlier copy of the store is behind.
+    pub(super) fn write_last_entry(&self) {
+        let journal = self.journal.clone();
+        let (sender, written) = mpsc::channel();
+        // During an outage the thread ends with the process. An entry is written in one step.
+        let writer =
+            std::thread::Builder::new().spawn(move || sender.send(journal.write().is_ok()));
+        if writer.is_err() || written.recv_timeout(LAST_ENTRY_TIMEOUT) != Ok(true) {
+            tracing::info!("the journal lacks the last changes until a node adds them");
         }
     }
 }

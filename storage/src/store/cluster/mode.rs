@@ -154,6 +154,8 @@ impl Mode for Node {
         let settled = self.settle_refused().and_then(|()| self.catalog.end_claims());
         if let Err(error) = settled.and_then(|()| self.catalog.close_session()) {
             tracing::info!(%error, "the other nodes notice later that this one has stopped");
+            return;
         }
+        self.write_last_entry();
     }
 }
