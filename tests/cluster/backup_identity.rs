@@ -11,9 +11,10 @@ use crate::copies::assert_refused;
 use crate::harness::{Server, needle, run, stdout_of};
 use crate::nodes::Cluster;
 use crate::records::lines;
-use crate::servers::copy;
+use crate::servers::{copy, files_below};
 
-const OTHER_RECORDS: &str = "has other records than";
+const OTHER_RECORDS: &str = "may have other records than";
+const LOST_IN_REPAIR: &str = "may have records that a repair of";
 const IDENTITY: &str = "_needle/identity";
 
 /// A stopped server, and a folder for its backups.
@@ -37,6 +38,13 @@ impl Machine {
         self.server.start_again();
         self.server.send_lines(&lines(records));
         self.server.kill();
+    }
+
+    /// Stores records, and stops the server cleanly, which flushes them.
+    fn store_in_shard(&mut self, records: Range<u64>) {
+        self.server.start_again();
+        self.server.send_lines(&lines(records));
+        self.server.stop();
     }
 
     fn lose_disk(&self) {
@@ -185,4 +193,74 @@ fn a_cluster_at_the_same_address_updates_only_a_backup_whose_records_it_has_had(
     lose_catalog();
     cluster.succeeds(&["repair", "--force"]);
     assert!(stdout_of(&update()).contains("with 30 records"));
+}
+
+#[test]
+fn a_backup_without_epochs_is_updated_from_a_source_that_lists_all_its_shards() {
+    let mut machine = Machine::with_backup();
+    machine.store_in_shard(10..20);
+    machine.assert_updates(20);
+    fs::remove_file(machine.backup("nightly").join(IDENTITY)).unwrap();
+    machine.assert_updates(20);
+
+    machine.store(20..30);
+    machine.assert_updates(30);
+    fs::remove_file(machine.backup("nightly").join(IDENTITY)).unwrap();
+    assert_refused(&machine.update(), "or needle 0.2.0 has written the backup");
+}
+
+#[test]
+fn a_folder_whose_repair_has_lost_records_updates_only_later_backups() {
+    for fault in ["missing", "damaged", "missing with the catalog"] {
+        let mut machine = Machine::with_backup();
+        machine.store_in_shard(10..20);
+        machine.store_in_shard(20..30);
+        machine.assert_updates(30);
+        let data = machine.server.data().to_owned();
+        let shards = files_below(&data).into_iter().filter(|path| path.ends_with(".parquet"));
+        let shard = data.join(shards.min().unwrap());
+        fs::remove_file(&shard).unwrap();
+        // A repair would recover the records from the log.
+        fs::remove_dir_all(data.join("_needle/wal")).unwrap();
+        run(needle(&["repair", "--dry-run", "--data"]).arg(&data));
+        machine.assert_updates(30);
+        match fault {
+            "missing" => {}
+            "damaged" => fs::write(&shard, "damaged").unwrap(),
+            _ => fs::remove_file(data.join("_needle/catalog.db")).unwrap(),
+        }
+
+        run(needle(&["repair", "--data"]).arg(&data));
+        assert_refused(&machine.update(), LOST_IN_REPAIR);
+        fs::remove_file(machine.backup("nightly").join(IDENTITY)).unwrap();
+        assert_refused(&machine.update(), LOST_IN_REPAIR);
+
+        stdout_of(&machine.run(&["backup"], "later"));
+        machine.store(30..40);
+        stdout_of(&run(needle(&["repair", "--data"]).arg(&data)));
+        stdout_of(&machine.run(&["backup", "--update"], "later"));
+    }
+}
+
+#[test]
+fn a_cluster_whose_repair_has_lost_records_updates_only_later_backups() {
+    let cluster = Cluster::on_files();
+    let update = |name| cluster.run(&["backup", "--update", &cluster.path(name)]);
+    let node = cluster.node("all");
+    node.send(&lines(0..10));
+    node.flush(false);
+    stdout_of(&update("nightly"));
+
+    fs::remove_dir_all(cluster.path("store/default")).unwrap();
+    let report = String::from_utf8(cluster.run(&["check"]).stdout).unwrap();
+    assert!(report.contains("if --store is an incomplete copy"), "{report}");
+    cluster.run(&["repair", "--dry-run"]);
+    stdout_of(&update("nightly"));
+    cluster.run(&["repair"]);
+    assert_refused(&update("nightly"), LOST_IN_REPAIR);
+
+    stdout_of(&update("later"));
+    node.send(&lines(10..20));
+    cluster.succeeds(&["repair"]);
+    stdout_of(&update("later"));
 }

@@ -3,6 +3,8 @@
 //! An update adds the new shards first, then replaces the catalog, and deletes the old shards last.
 //! So the place has the records of one whole backup at every moment.
 
+use std::collections::HashMap;
+
 use futures::executor::block_on;
 use object_store::ObjectStore;
 
@@ -47,23 +49,38 @@ pub(super) fn refuse_unfinished_of_other(
     if unfinished.is_none_or(|unfinished| unfinished.source != copy.source) {
         return Ok(());
     }
+    let identity = Identity::read(objects)?;
     let continued = match catalog_of_backup(objects)? {
         Some(earlier) => require_continued(&earlier, contents),
-        None if contents.identity.descends_from(&Identity::read(objects)?) => Ok(()),
+        None if contents.identity.has_loss_since(&identity) => Err(Loss::LostInRepair),
+        None if contents.identity.descends_from(&identity) => Ok(()),
         None => Err(Loss::OtherRecords),
     };
     continued.map_err(|loss| loss.refusal(place, copy))
 }
 
-/// Fails unless the source has once had every record of the backup.
+/// Fails unless the source has once had every record of the backup, and no repair has lost any.
 fn require_continued(backup: &Contents, source: &Contents) -> Result<(), Loss> {
+    if source.identity.has_loss_since(&backup.identity) {
+        return Err(Loss::LostInRepair);
+    }
     if source.record_end() < backup.next_record {
         return Err(Loss::LaterRecords);
     }
-    if !source.identity.agrees_with(&backup.identity, backup.next_record) {
+    // 0.2.0 copies records without their epochs.
+    let has_same_epoch = source.identity.agrees_with(&backup.identity, backup.next_record);
+    if !has_same_epoch && !lists_all_shards(source, backup) {
         return Err(Loss::OtherRecords);
     }
     Ok(())
+}
+
+/// Whether the backup has shards, and the source lists each of them with the same checksum.
+fn lists_all_shards(source: &Contents, backup: &Contents) -> bool {
+    let footers: HashMap<_, _> =
+        source.shards.iter().map(|shard| (&shard.path, shard.footer)).collect();
+    !backup.shards.is_empty()
+        && backup.shards.iter().all(|shard| footers.get(&shard.path) == Some(&shard.footer))
 }
 
 /// What a backup would lose if the source replaced it.
@@ -71,18 +88,26 @@ fn require_continued(backup: &Contents, source: &Contents) -> Result<(), Loss> {
 enum Loss {
     LaterRecords,
     OtherRecords,
+    LostInRepair,
 }
 
 impl Loss {
     fn refusal(self, place: &Place, copy: &UnfinishedCopy) -> OpenError {
-        let records = match self {
-            Loss::LaterRecords => "later records",
-            Loss::OtherRecords => "other records",
+        let source = &copy.source;
+        let reason = match self {
+            Loss::LaterRecords => {
+                format!("has later records than {source}, which was replaced or restored")
+            }
+            Loss::OtherRecords => format!(
+                "may have other records than {source} (the source was replaced or restored, an \
+                 identity file was lost, or needle 0.2.0 has written the backup)"
+            ),
+            Loss::LostInRepair => {
+                format!("may have records that a repair of {source} did not recover")
+            }
         };
         OpenError::Settings(format!(
-            "{place} has {records} than {}, which was replaced or restored: keep this backup, and \
-             give an empty destination",
-            copy.source
+            "{place} {reason}: keep this backup, and give an empty destination"
         ))
     }
 }

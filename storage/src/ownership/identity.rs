@@ -11,6 +11,8 @@
 //! a restore of an older backup        a from 1, c from 61      has other records from 61 on
 //! a new folder                        d from 1                 has other records
 //! ```
+//!
+//! A repair that loses records notes a random id too. A backup without it may have their only copy.
 
 use std::hash::{BuildHasher as _, RandomState};
 
@@ -29,6 +31,9 @@ const EPOCHS_MAX: usize = 4_096;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     epochs: Vec<Epoch>,
+    /// The id of the last repair that has lost records, or could not rule that out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_loss: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,8 +50,17 @@ impl Identity {
             // Without the first one, its records would count as those of an earlier version.
             self.epochs.remove(1);
         }
-        let id = format!("{:016x}", RandomState::new().hash_one(next_record));
-        self.epochs.push(Epoch { id, first_record: next_record });
+        self.epochs.push(Epoch { id: random_id(), first_record: next_record });
+    }
+
+    /// Notes a loss of records. It has to be stored before the catalog stops listing them.
+    pub(crate) fn note_loss(&mut self) {
+        self.last_loss = Some(random_id());
+    }
+
+    /// Whether this place has noted a loss that its copy does not know.
+    pub(crate) fn has_loss_since(&self, copy: &Identity) -> bool {
+        self.last_loss.is_some() && self.last_loss != copy.last_loss
     }
 
     /// Removes the epochs that have no record before this one.
@@ -89,4 +103,8 @@ impl Identity {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("an identity is a plain struct")
     }
+}
+
+fn random_id() -> String {
+    format!("{:016x}", RandomState::new().hash_one(0_u8))
 }

@@ -5,6 +5,7 @@
 mod cluster;
 mod examine;
 mod log;
+mod loss;
 mod plan;
 mod saved_rows;
 #[cfg(test)]
@@ -129,6 +130,9 @@ impl Repair<'_> {
         let plan = self.plan(listed, &old, &log, id_index.as_ref())?;
         self.report.shards = plan.publication.shards.len();
         self.report.rows = plan.publication.shards.iter().map(|shard| shard.rows).sum();
+        if !self.report.dry_run && loss::is_possible(&plan, listed, &old, &log) {
+            loss::note(self.objects.as_ref())?;
+        }
         if !old.is_sound || !is_equal_to(&old, &plan.publication) {
             self.replace_catalog(&old, &plan, &log)?;
         }

@@ -54,6 +54,8 @@ impl ClusterRepair<'_> {
             self.quarantine_shard(&shard.path, folder, &shard.why, shard.rows)?;
             new.garbage.push(shard.path);
         }
+        // Without a catalog and a journal, a lost shard looks like an expired one.
+        self.note_loss()?;
         rebuild.losses.push(
             "deletions, tokens, boards, alert rules and saved searches of the lost transactions: \
              repeat them; the records of the last flushes may be stored twice"

@@ -290,6 +290,15 @@ impl ClusterRepair<'_> {
         self.report.steps.push(self.cluster.quarantine(path, folder, why, self.report.dry_run)?);
         if let Some(lost) = rows.lost(path).filter(|_| folder == DAMAGED_FOLDER) {
             self.report.losses.push(format!("queries do not find {lost}"));
+            self.note_loss()?;
+        }
+        Ok(())
+    }
+
+    /// Keeps the cluster from updating its earlier backups.
+    fn note_loss(&self) -> Result<(), OpenError> {
+        if !self.report.dry_run {
+            self.cluster.note_loss()?;
         }
         Ok(())
     }

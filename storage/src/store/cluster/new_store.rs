@@ -80,8 +80,17 @@ impl ClusterAdmin {
 
     /// Gives the records from this id on an epoch of their own.
     pub(super) fn begin_epoch(&self, next_record: RecordId) -> object_store::Result<()> {
+        self.change_identity(|identity| identity.begin_epoch(next_record))
+    }
+
+    /// Keeps this cluster from updating its earlier backups, which may have records that it loses.
+    pub(crate) fn note_loss(&self) -> object_store::Result<()> {
+        self.change_identity(Identity::note_loss)
+    }
+
+    fn change_identity(&self, change: impl FnOnce(&mut Identity)) -> object_store::Result<()> {
         let mut identity = Identity::read(&self.objects)?;
-        identity.begin_epoch(next_record);
+        change(&mut identity);
         let mut options = PutOptions::from(PutMode::Overwrite);
         options.extensions.insert(Replace);
         let path = Identity::path().into();

@@ -218,6 +218,9 @@ impl<'a> Rebuild<'a> {
                 (LogRole::New(_), Err(damage)) => {
                     self.quarantine(location.as_ref(), DAMAGED_FOLDER, &damage)?;
                     self.losses.push(format!("queries do not find the records of {location}"));
+                    if !self.dry_run {
+                        self.cluster.note_loss()?;
+                    }
                 }
                 (_, frames) => new.seen.extend(frames.iter().flatten().filter_map(|f| f.digest)),
             }
