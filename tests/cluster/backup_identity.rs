@@ -14,7 +14,7 @@ use crate::records::lines;
 use crate::servers::{copy, files_below};
 
 const OTHER_RECORDS: &str = "may have other records than";
-const LOST_IN_REPAIR: &str = "may have records that a repair of";
+const LOST: &str = "may have records that were lost to damage in";
 const IDENTITY: &str = "_needle/identity";
 
 /// A stopped server, and a folder for its backups.
@@ -82,6 +82,20 @@ fn a_new_folder_at_the_same_path_is_refused_and_a_restored_one_updates() {
     machine.assert_updates(10);
     machine.store(10..20);
     machine.assert_updates(20);
+}
+
+#[test]
+fn a_folder_that_has_lost_a_frame_of_its_log_is_refused() {
+    let mut machine = Machine::with_backup();
+    machine.store(10..20);
+    let folder = machine.server.data().join("_needle/wal");
+    let log = folder.join(files_below(&folder).iter().min().unwrap());
+    let mut bytes = fs::read(&log).unwrap();
+    bytes[150] ^= 4;
+    fs::write(&log, bytes).unwrap();
+
+    machine.store_in_shard(20..30);
+    assert_refused(&machine.update(), LOST);
 }
 
 #[test]
@@ -231,9 +245,9 @@ fn a_folder_whose_repair_has_lost_records_updates_only_later_backups() {
         }
 
         run(needle(&["repair", "--data"]).arg(&data));
-        assert_refused(&machine.update(), LOST_IN_REPAIR);
+        assert_refused(&machine.update(), LOST);
         fs::remove_file(machine.backup("nightly").join(IDENTITY)).unwrap();
-        assert_refused(&machine.update(), LOST_IN_REPAIR);
+        assert_refused(&machine.update(), LOST);
 
         stdout_of(&machine.run(&["backup"], "later"));
         machine.store(30..40);
@@ -257,7 +271,7 @@ fn a_cluster_whose_repair_has_lost_records_updates_only_later_backups() {
     cluster.run(&["repair", "--dry-run"]);
     stdout_of(&update("nightly"));
     cluster.run(&["repair"]);
-    assert_refused(&update("nightly"), LOST_IN_REPAIR);
+    assert_refused(&update("nightly"), LOST);
 
     stdout_of(&update("later"));
     node.send(&lines(10..20));

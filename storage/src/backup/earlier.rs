@@ -52,17 +52,17 @@ pub(super) fn refuse_unfinished_of_other(
     let identity = Identity::read(objects)?;
     let continued = match catalog_of_backup(objects)? {
         Some(earlier) => require_continued(&earlier, contents),
-        None if contents.identity.has_loss_since(&identity) => Err(Loss::LostInRepair),
+        None if contents.identity.has_loss_since(&identity) => Err(Loss::Damage),
         None if contents.identity.descends_from(&identity) => Ok(()),
         None => Err(Loss::OtherRecords),
     };
     continued.map_err(|loss| loss.refusal(place, copy))
 }
 
-/// Fails unless the source has once had every record of the backup, and no repair has lost any.
+/// Fails unless the source has once had every record of the backup, and no damage has lost any.
 fn require_continued(backup: &Contents, source: &Contents) -> Result<(), Loss> {
     if source.identity.has_loss_since(&backup.identity) {
-        return Err(Loss::LostInRepair);
+        return Err(Loss::Damage);
     }
     if source.record_end() < backup.next_record {
         return Err(Loss::LaterRecords);
@@ -88,7 +88,7 @@ fn lists_all_shards(source: &Contents, backup: &Contents) -> bool {
 enum Loss {
     LaterRecords,
     OtherRecords,
-    LostInRepair,
+    Damage,
 }
 
 impl Loss {
@@ -102,8 +102,8 @@ impl Loss {
                 "may have other records than {source} (the source was replaced or restored, an \
                  identity file was lost, or needle 0.2.0 has written the backup)"
             ),
-            Loss::LostInRepair => {
-                format!("may have records that a repair of {source} did not recover")
+            Loss::Damage => {
+                format!("may have records that were lost to damage in {source}")
             }
         };
         OpenError::Settings(format!(

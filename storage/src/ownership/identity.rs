@@ -12,7 +12,7 @@
 //! a new folder                        d from 1                 has other records
 //! ```
 //!
-//! A repair that loses records notes a random id too. A backup without it may have their only copy.
+//! A loss of records to damage gets a random id too. A backup without it may have their only copy.
 
 use std::hash::{BuildHasher as _, RandomState};
 
@@ -31,7 +31,7 @@ const EPOCHS_MAX: usize = 4_096;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     epochs: Vec<Epoch>,
-    /// The id of the last repair that has lost records, or could not rule that out.
+    /// The id of the last repair or start that has lost records, or could not rule that out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_loss: Option<String>,
 }

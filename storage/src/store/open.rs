@@ -235,7 +235,7 @@ pub(crate) fn recover(
         remove_leftovers(&shard_writer, &state.shards, &replaced, frames, &state.postponed)?;
     state.unreadable.extend(unreadable(&unlisted, &log.report)?);
     note(&log.report, metrics);
-    begin_epoch(&shard_writer.objects, state.next_record)?;
+    begin_epoch(&shard_writer.objects, state.next_record, &log.report)?;
     let is_empty = state.shards.is_empty() && log.first.is_none();
     let documents = Arc::new(FolderMetadata::of(&settings.data));
     let retention =
@@ -497,9 +497,18 @@ fn end_backup(disk: &dyn Disk, own: &std::path::Path) -> Result<(), OpenError> {
 }
 
 /// Gives the records of this start an epoch of their own. The file is replaced in one step.
-fn begin_epoch(objects: &dyn ObjectStore, next_record: RecordId) -> Result<(), OpenError> {
+fn begin_epoch(
+    objects: &dyn ObjectStore,
+    next_record: RecordId,
+    log: &RecoveryReport,
+) -> Result<(), OpenError> {
     let mut identity = Identity::read(objects)?;
     identity.begin_epoch(next_record);
+    // A backup may have the only copy of the records in damaged frames.
+    if log.lost_frames > 0 {
+        identity.note_loss();
+    }
+
     match block_on(objects.put(&Identity::path().into(), identity.to_bytes().into())) {
         // Only a server that starts can free space. Its records continue the last epoch.
         Err(error) if is_disk_full(&error) => {
