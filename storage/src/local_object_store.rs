@@ -74,7 +74,11 @@ impl DurableLocalStore {
 
     fn write(&self, location: &Path, payload: &PutPayload) -> io::Result<()> {
         let mut unfinished = self.begin(location)?;
-        unfinished.append(payload)?;
+        if let Err(error) = unfinished.append(payload) {
+            // On a full disk, the part would keep the space that a purge needs for the catalog.
+            _ = self.disk.remove(&with_suffix(&unfinished.path, TEMPORARY_SUFFIX));
+            return Err(error);
+        }
         unfinished.finish()
     }
 
