@@ -69,7 +69,7 @@ pub struct RetentionAnswer {
     #[serde(skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub newest: Option<UnixNanos>,
-    /// The rules that match no tenant or service, and doubts about the clock.
+    /// Warnings, such as rules that match no tenant or service.
     pub notes: Vec<String>,
     /// Which data was counted.
     pub completeness: Completeness,

@@ -30,7 +30,13 @@ impl QueryEngine {
         request.check()?;
         let until = mark.map_or(RecordId(u64::MAX), |mark| mark.until);
         let mut found = self.find_deletion(tenant, request, until, true).await?;
-        self.add_dead_letters(tenant, &mut found, mark).await?;
+        self.complete_plan(tenant, &mut found, mark).await?;
+        if found.answer.dead_letters > 0 {
+            found.answer.notes.push(format!(
+                "{} of the dead letters would be deleted too: the server cannot search them",
+                found.answer.dead_letters
+            ));
+        }
         Ok(found.answer)
     }
 
@@ -49,7 +55,7 @@ impl QueryEngine {
         }
         // The texts may be the secret, so only a dry run shows them.
         let mut found = self.find_deletion(tenant, request, until, false).await?;
-        let letters = self.add_dead_letters(tenant, &mut found, mark).await?;
+        let letters = self.complete_plan(tenant, &mut found, mark).await?;
 
         let mut answer = found.answer.clone();
         let records = found.records.clone();
@@ -72,14 +78,20 @@ impl QueryEngine {
         Ok(answer)
     }
 
-    /// Selects the dead letters that go with some records, and completes the answer. The server
-    /// cannot search letters, so any of the tenant and the time range may have the deleted text.
-    async fn add_dead_letters(
+    /// Checks the mark, selects the dead letters that go with the records, and completes the
+    /// answer. Any letter of the tenant and the time range may have the deleted text.
+    async fn complete_plan(
         &self,
         tenant: &Tenant,
         found: &mut FoundDeletion,
         mark: Option<DeletionMark>,
     ) -> Result<Vec<DeadLetter>, QueryError> {
+        // A client may take `before` for a time, which as a record id would limit nothing.
+        if mark.is_some_and(|mark| mark.until > found.snapshot.next_record_id()) {
+            let hint = "nothing was deleted: no dry run gave this `before`: a time goes in `end`";
+            return Err(QueryError::Parameter(hint.to_owned()));
+        }
+
         let mut letters = Vec::new();
         if found.answer.services.iter().any(|it| it.service != DOCTOR_SERVICE) {
             let Search { start, end, .. } = found.search;
@@ -126,7 +138,7 @@ impl QueryEngine {
         if let Some(mark) = mark.filter(|mark| change.count() > mark.count) {
             return Err(QueryError::Parameter(format!(
                 "nothing was confirmed: late records have raised the count from {} to {}: repeat \
-                 the preview",
+                 the preview, or accept any count with `--yes` (in the API: without `preview`)",
                 mark.count,
                 change.count()
             )));

@@ -26,6 +26,12 @@ impl Query {
         query
     }
 
+    /// Selects the records that have an origin for a tested name, with another result than their
+    /// line has.
+    pub(crate) fn contradicted_by_origin(&self) -> Predicate {
+        contradicted(&self.filter)
+    }
+
     /// Whether [`Query::by_origin`] may select other records.
     pub(crate) fn may_name_origin(&self) -> bool {
         self.filter.has_test(|test| matches!(test, Predicate::Field { .. }))
@@ -89,6 +95,24 @@ fn by_origin(predicate: &Predicate, is_negated: bool) -> Predicate {
         Predicate::Not(inner) => Predicate::Not(Box::new(by_origin(inner, !is_negated))),
         Predicate::Field { field, test } => test_of_origin(field, test, is_negated),
         other => other.clone(),
+    }
+}
+
+fn contradicted(predicate: &Predicate) -> Predicate {
+    match predicate {
+        Predicate::And(all) | Predicate::Or(all) => {
+            Predicate::Or(all.iter().map(contradicted).collect())
+        }
+        Predicate::Not(inner) => contradicted(inner),
+        Predicate::Field { field, test } => {
+            let readings = vec![predicate.clone(), test_of_origin(field, test, false)];
+            Predicate::And(vec![
+                test_of_origin(field, &FieldTest::Exists, false),
+                Predicate::Or(readings.clone()),
+                Predicate::Not(Box::new(Predicate::And(readings))),
+            ])
+        }
+        _ => Predicate::Or(Vec::new()),
     }
 }
 

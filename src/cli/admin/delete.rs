@@ -198,10 +198,6 @@ fn preview_lines(preview: &DeleteAnswer) -> Vec<String> {
             Timestamp::from(Rfc3339Time(newest))
         ));
     }
-    if preview.dead_letters > 0 {
-        let letters = plural(preview.dead_letters, "dead letter");
-        lines.push(format!("{letters} would be deleted, which the server cannot search"));
-    }
     lines.push(format!("{} would be deleted", plural(preview.matched, "record")));
     lines
 }

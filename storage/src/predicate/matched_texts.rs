@@ -29,6 +29,8 @@ pub struct MatchedTexts<'p> {
 /// A test that is not negated, and that compares text.
 struct ShownTest<'p> {
     predicate: &'p Predicate,
+    /// The alternatives of `OR` that it is a part of. It counts only where these match.
+    branches: Vec<&'p Predicate>,
     /// None if it compares a whole value.
     search: Option<ExcerptSearch>,
 }
@@ -43,14 +45,15 @@ impl<'p> MatchedTexts<'p> {
     /// A reader for a condition.
     pub fn of(predicate: &'p Predicate) -> MatchedTexts<'p> {
         let mut texts = MatchedTexts { tests: Vec::new() };
-        texts.add_tests(predicate);
+        texts.add_tests(predicate, &[]);
         texts
     }
 
-    fn add_tests(&mut self, predicate: &'p Predicate) {
+    fn add_tests(&mut self, predicate: &'p Predicate, branches: &[&'p Predicate]) {
         let within_text = match predicate {
-            Predicate::And(all) | Predicate::Or(all) => {
-                return all.iter().for_each(|inner| self.add_tests(inner));
+            Predicate::And(all) => return all.iter().for_each(|it| self.add_tests(it, branches)),
+            Predicate::Or(any) => {
+                return any.iter().for_each(|it| self.add_tests(it, &[branches, &[it]].concat()));
             }
             Predicate::Text(test) | Predicate::AnyValue(test) => Some(test.clone()),
             Predicate::Field { field: Field::Time | Field::Severity | Field::Duration, .. } => {
@@ -69,15 +72,20 @@ impl<'p> MatchedTexts<'p> {
             },
             _ => return,
         };
-        self.tests.push(ShownTest { predicate, search: within_text.map(ExcerptSearch::new) });
+        self.tests.push(ShownTest {
+            predicate,
+            branches: branches.to_vec(),
+            search: within_text.map(ExcerptSearch::new),
+        });
     }
 
     /// The different texts of each of some ascending rows. The view needs the columns of the
     /// condition.
     pub fn of_rows(&self, view: &RecordsView<'_>, rows: &[u32]) -> BTreeSet<(u32, String)> {
         let found = RefCell::new(BTreeSet::new());
-        for ShownTest { predicate, search } in &self.tests {
-            for_each_tested_text(predicate, view, rows, &|row, text| {
+        for ShownTest { predicate, branches, search } in &self.tests {
+            let rows = branches.iter().fold(rows.to_vec(), |rows, it| it.select(view, &rows));
+            for_each_tested_text(predicate, view, &rows, &|row, text| {
                 let texts = search.as_ref().map_or_else(|| vec![text], |it| it.excerpts(text));
                 found.borrow_mut().extend(texts.into_iter().map(|text| (row, shortened(text))));
             });

@@ -17,6 +17,8 @@ use crate::response::{DeleteAnswer, MatchedText, RecordsOfService};
 /// The size of the list of one deletion: at least 16 million records, and up to 256 million that
 /// have arrived one after another.
 const LIST_BYTES_MAX: usize = 32 << 20;
+/// The records whose texts are read. That costs ten times as much as listing them.
+const READ_RECORDS_MAX: u64 = 100_000;
 /// The different texts that are counted.
 const COUNTED_TEXTS_MAX: usize = 10_000;
 /// The different texts in an answer.
@@ -39,6 +41,8 @@ struct Matches {
     ranges: DeletedRanges,
     by_service: BTreeMap<String, u64>,
     by_text: BTreeMap<String, u64>,
+    /// The records whose texts are in `by_text`.
+    read_records: u64,
     oldest: Option<UnixNanos>,
     newest: Option<UnixNanos>,
 }
@@ -110,7 +114,8 @@ impl Matches {
             }
         }
 
-        let Some(texts) = texts else { return };
+        let Some(texts) = texts.filter(|_| self.read_records < READ_RECORDS_MAX) else { return };
+        self.read_records += rows.len() as u64;
         for (_, text) in texts.of_rows(view, rows) {
             if self.by_text.len() < COUNTED_TEXTS_MAX || self.by_text.contains_key(&text) {
                 *self.by_text.entry(text).or_default() += 1;
@@ -125,7 +130,15 @@ impl Matches {
             records,
         };
         let of_text = |(text, records)| MatchedText { text, records };
+        let mut notes = Vec::new();
+        if !self.by_text.is_empty() && self.read_records < self.records.count() {
+            notes.push(format!(
+                "the texts are those of only {} records: a shorter time range shows the others",
+                self.read_records
+            ));
+        }
         DeleteAnswer {
+            notes,
             matched: self.records.count(),
             services: most_first(self.by_service).map(of_service).collect(),
             oldest: self.oldest,

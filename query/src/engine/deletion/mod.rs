@@ -110,7 +110,13 @@ fn find_matching(
     if by.is_none() && query.may_name_origin() {
         let without_texts = Listing { with_texts: false, ..*listing };
         let other = without_texts.list(unlimited(of_origin()?, start, end), None)?;
-        if other.records != found.records {
+
+        // If no origin has the name and none contradicts a line, only the mention can be meant.
+        let contradicted = Predicate::And(vec![filter, query.contradicted_by_origin()]);
+        let is_ambiguous = other.records != found.records
+            && (other.answer.matched > 0
+                || context.snapshot.count(&contradicted, start, end, &context.cancelled())?.0 > 0);
+        if is_ambiguous {
             return Err(unclear(&format!(
                 "the condition selects different records by origin ({}) and by mention ({}): add \
                  `--by origin` for where records come from, as in a role, or `--by mention` for \
@@ -121,7 +127,7 @@ fn find_matching(
     }
 
     selection.count_skipped((start, end));
-    found.answer.notes = [context.report.take_notes(), unknown].concat();
+    found.answer.notes.extend([context.report.take_notes(), unknown].concat());
     Ok(found)
 }
 
