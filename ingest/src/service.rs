@@ -468,8 +468,8 @@ impl IngestInner {
         // The store can only shrink columns that nothing else refers to.
         drop(valid);
 
-        // Replay finds the records that only the retention of their sender has let in by accepting
-        // any age. That cannot tell them from rejected ones, so the log then gets the records.
+        // A log may be accepted only for its second name. Replay finds it by accepting any age,
+        // which would also let rejected records in. So such a request is logged as its records.
         let is_repeatable = rejections.count == 0
             || settings.retention.of_tenant(&request.tenant).services.is_empty();
         let ready = (decoded.records.num_rows() > 0).then(|| {

@@ -1,7 +1,7 @@
 //! Validates records by size and age, and collects the reasons of rejections.
 
-use needle_storage::model::{Signal, UnixNanos};
-use needle_storage::{Retention, ServiceNames, sender_of};
+use needle_storage::Retention;
+use needle_storage::model::{LogsBuilder, SENDER_KEY, Signal, UnixNanos, Value};
 
 use crate::settings::IngestSettings;
 
@@ -46,12 +46,12 @@ impl Rejections {
 }
 
 /// The properties of a record that are validated.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct RecordToValidate<'a> {
     pub(crate) signal: Signal,
     pub(crate) service: &'a str,
-    /// The resource as typed JSON, if the retention of the sender counts.
-    pub(crate) resource: Option<&'a str>,
+    /// The builder in which a log is staged, if its other names for a service count.
+    pub(crate) staged: Option<&'a LogsBuilder>,
     /// The size of the record in the request.
     pub(crate) bytes: usize,
     pub(crate) time: UnixNanos,
@@ -64,7 +64,7 @@ pub(crate) fn validate_record(
     retention: &Retention,
     candidate: &RecordToValidate<'_>,
 ) -> Result<(), String> {
-    let RecordToValidate { signal, service, resource, bytes, time, arrival } = *candidate;
+    let RecordToValidate { signal, service, staged, bytes, time, arrival } = *candidate;
     if bytes > settings.record_bytes_max {
         let limit = settings.record_bytes_max;
         return Err(format!(
@@ -73,14 +73,14 @@ pub(crate) fn validate_record(
         ));
     }
 
-    // Only a record that is too old for its service pays for reading the resource.
+    // Only a record that is too old for its service pays for finding its other names.
     let age_ms = arrival.0.saturating_sub(time.0) / 1_000_000;
-    if retention.kept_ms(signal, service).is_none_or(|kept_ms| age_ms <= kept_ms) {
-        return Ok(());
+    let kept_for = |name: &str| retention.kept_ms(signal, name).unwrap_or(Retention::FOREVER_MS);
+    let mut kept_ms = kept_for(service);
+    if let Some(staged) = staged.filter(|_| age_ms > kept_ms) {
+        kept_ms = other_names(staged).map(|name| kept_for(&name)).fold(kept_ms, u64::max);
     }
-    let sender = resource.and_then(sender_of);
-    let names = ServiceNames { service, sender: sender.as_deref() };
-    if let Some(kept_ms) = retention.record_kept_ms(signal, names).filter(|it| age_ms > *it) {
+    if age_ms > kept_ms {
         return Err(format!(
             "it is {} old, past the retention of {}: correct its time, or raise the retention",
             format_duration(age_ms),
@@ -88,6 +88,17 @@ pub(crate) fn validate_record(
         ));
     }
     Ok(())
+}
+
+/// The services that the sender and the line of a staged log name.
+fn other_names(builder: &LogsBuilder) -> impl Iterator<Item = String> {
+    let resource = builder.resource().and_then(|json| Value::from_json(json).ok());
+    let of_sender = resource.and_then(|resource| Some(resource.get(SENDER_KEY)?.text()));
+    let of_line = Retention::SERVICE_KEYS.iter().find_map(|wanted| {
+        let (_, _, name) = builder.staged_attributes().staged().find(|(key, ..)| key == wanted)?;
+        Some(name.to_owned())
+    });
+    of_sender.into_iter().chain(of_line)
 }
 
 fn format_duration(ms: u64) -> String {
@@ -147,7 +158,7 @@ mod tests {
         RecordToValidate {
             signal: Signal::Logs,
             service,
-            resource: None,
+            staged: None,
             bytes: 10,
             time: UnixNanos(time),
             arrival: UnixNanos(arrival),

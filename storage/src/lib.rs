@@ -63,9 +63,7 @@ pub use read::templates::{
     operation_of, readable, short_message, split, template_of, unwrapped, without_head,
 };
 pub use repair::{RepairOptions, RepairReport, repair, repair_cluster};
-pub use retention::{
-    Retention, RuleName, ServiceNames, ServiceRetention, TenantRetention, sender_of,
-};
+pub use retention::{Retention, RuleName, ServiceRetention, TenantRetention};
 pub use settings::{Durability, StoreSettings};
 pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;

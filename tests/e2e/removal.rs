@@ -77,6 +77,39 @@ fn a_record_that_only_its_sender_keeps_survives_a_crash_beside_a_rejected_one() 
 }
 
 #[test]
+fn the_retention_of_a_line_also_counts_where_its_sender_decides_the_service() {
+    let mut one = OneServer::start("");
+    let push = |server: &Server, services: &[&str]| {
+        let entry = |line: Value| json!([line["time"].to_string(), line.to_string()]);
+        let values = Vec::from_iter(services.iter().map(|service| entry(aged(40, service))));
+        let body = json!({"streams": [{"stream": {"service_name": "web"}, "values": values}]});
+        server.post("/loki/api/v1/push", "application/json", body.to_string());
+    };
+    push(&one.server, &["audit", "shop"]);
+    one.restart("[retention]\nlogs = '30d'\nservices = [{ service = 'audit', logs = 'forever' }]");
+    let confirmed = stdout_of(&one.server.cli(&["delete", "--retention", "--yes"]));
+    assert_eq!(confirmed, "confirmed: the server will delete 1 record\n");
+
+    push(&one.server, &["audit"]);
+    stdout_of(&one.server.cli(&["flush", "--merge"]));
+    assert_eq!(["audit", "*"].map(|query| one.server.search(query).len()), [2, 2]);
+}
+
+#[test]
+fn an_import_that_a_confirmed_retention_has_deleted_is_not_reported_as_stored() {
+    let mut one = OneServer::start("");
+    let file = one.settings.path().join("app.log");
+    std::fs::write(&file, format!("{}\n", aged(9, "shop"))).unwrap();
+    let send = ["send", file.to_str().unwrap()];
+    stdout_of(&one.server.cli(&send));
+    one.restart("retention = '7d'");
+    stdout_of(&one.server.cli(&["delete", "--retention", "--yes"]));
+    stdout_of(&one.server.cli(&["flush", "--merge"]));
+    one.restart("");
+    assert_eq!(one.server.cli(&send).status.code(), Some(2));
+}
+
+#[test]
 fn a_deletion_asks_whether_origin_or_mention_is_meant() {
     let server = Server::start();
     let line = |origin: &str, mention: &str| {
@@ -94,6 +127,11 @@ fn a_deletion_asks_whether_origin_or_mention_is_meant() {
     stdout_of(&server.cli(&["delete", "--query=namespace:shop", "--by=origin", "--yes"]));
     let left = Vec::from_iter(server.search("*").iter().map(|it| it["body"].clone()));
     assert_eq!(left, ["from vault"]);
+
+    // No record comes from `shop` now, but one comes from elsewhere. The last has no origin at all.
+    delete(&server, &[("q", "namespace:shop")]).expect(400);
+    server.send_lines(&[json!({"msg": "plain", "service": "job", "namespace": "cache"})]);
+    assert_eq!(delete(&server, &[("q", "service:job namespace:cache")]).expect(200)["deleted"], 1);
 }
 
 #[test]
@@ -119,6 +157,7 @@ fn a_preview_shows_the_texts_and_the_recipe_of_the_manual_matches_one_address() 
     for _ in ["in memory", "in a shard"] {
         assert_eq!(texts(r#"*:"lee@example.com""#), each(&addresses, 3));
         assert_eq!(texts("lee -queued"), each(&addresses, 2));
+        assert_eq!(texts("(mail queued) OR sent"), each(&["sent"], 4));
         assert_eq!(texts("body:lee"), each(&addresses, 2));
         assert_eq!(texts("to:lee@*"), each(&addresses[2..], 1));
         assert_eq!(texts(recipe), each(&["LEE@example.com", "lee@example.com"], 3));
@@ -134,7 +173,7 @@ fn a_bound_that_is_empty_or_not_in_nanoseconds_is_refused() {
     server.send_lines(&[aged(2, "calm"), aged(0, "calm")]);
     let with = |name, value: &str| delete(&server, &[("q", "service:calm"), (name, value)]);
     let hour_ago = now() - 3_600_000 * MS;
-    for name in ["start", "end"] {
+    for name in ["start", "end", "before"] {
         for unit in [1_000, MS, 1_000 * MS] {
             with(name, &(hour_ago / unit).to_string()).expect(400);
         }

@@ -157,9 +157,9 @@ pub(crate) struct LogAppender<'d> {
     decoder: &'d Decoder,
     arrival: UnixNanos,
     retention: Cow<'d, Retention>,
-    /// Whether the retention of the sender counts. A request from the log is read without it, as
-    /// 0.2.0 has read it.
-    heeds_sender: bool,
+    /// Whether the longest retention of all names of a log counts. A request from the write-ahead
+    /// log goes by the service alone, as it did in 0.2.0.
+    uses_all_names: bool,
     default_service: Option<&'d str>,
     origin: Rc<Origin>,
     /// The JSON of resources with further names, by the hash of their origin and those names.
@@ -190,7 +190,7 @@ impl<'d> LogAppender<'d> {
             decoder,
             arrival: request.arrival,
             retention: crate::notes::retention_of(request, &decoder.settings.retention),
-            heeds_sender: !crate::notes::is_replayed(request),
+            uses_all_names: !crate::notes::is_replayed(request),
             default_service: request.service.as_deref(),
             origin: Rc::default(),
             named_resources: HashMap::default(),
@@ -266,7 +266,7 @@ impl<'d> LogAppender<'d> {
         let candidate = RecordToValidate {
             signal: Signal::Logs,
             service: self.builder.service(),
-            resource: self.builder.resource().filter(|_| self.heeds_sender),
+            staged: self.uses_all_names.then_some(&self.builder),
             bytes: raw.bytes,
             time,
             arrival: self.arrival,
@@ -477,14 +477,8 @@ impl<'d> SpanAppender<'d> {
         };
         let (service, time, arrival) =
             (self.builder.service(), row.start.max(row.end), self.arrival);
-        let candidate = RecordToValidate {
-            signal: Signal::Spans,
-            service,
-            resource: None,
-            bytes,
-            time,
-            arrival,
-        };
+        let candidate =
+            RecordToValidate { signal: Signal::Spans, service, staged: None, bytes, time, arrival };
         if let Err(reason) = validate_record(&self.decoder.settings, &self.retention, &candidate) {
             return self.reject(place, reason);
         }

@@ -194,9 +194,9 @@ impl<'a> Uploader<'a> {
     pub(super) fn deletion_notice(&self) -> Option<String> {
         (self.deleted > 0).then(|| {
             format!(
-                "{}: {} not stored: the server has had them before, and records of their service \
-                 and time were deleted since. To store them again, delete what is left of the \
-                 earlier import, and send with --resend-deleted",
+                "{}: {} may be missing: the server has stored them before and skips them now, but \
+                 records of their service and time were deleted since. Check with `needle grep`. \
+                 --resend-deleted stores them again, and doubles those that still exist",
                 names(&self.files_with_deleted),
                 plural(self.deleted, "record")
             )

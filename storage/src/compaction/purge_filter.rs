@@ -7,8 +7,7 @@ use arrow::compute::filter_record_batch;
 
 use crate::memtable::Tombstones;
 use crate::model::{RecordId, RecordsView, UnixNanos, column};
-use crate::predicate::{RequiredColumns, TIME_COLUMNS};
-use crate::retention::{RetentionInForce, ServiceNames, sender_of};
+use crate::retention::RetentionInForce;
 use crate::shard::{Projection, ShardError, ShardMeta, ShardReader};
 
 /// How long, in nanoseconds, an expired record may stay in a shard with records that are not
@@ -50,23 +49,10 @@ impl PurgeFilter {
         self.now.is_some_and(|now| first <= now) && last.0 - first.0 > OVERDUE_NS_MAX
     }
 
-    /// When each record of a batch expires.
-    fn ends(&self, view: &RecordsView<'_>) -> Vec<UnixNanos> {
-        let resources = view.resource();
-        let texts = resources.iter().flat_map(|resources| resources.values());
-        let senders = Vec::from_iter(texts.map(|json| sender_of(json?)));
-        let end = |row| {
-            let sender = resources.and_then(|it| senders[it.code(row)?].as_deref());
-            let names = ServiceNames { service: view.service(row), sender };
-            self.retention.end(view.signal, names, view.time(row))
-        };
-        (0..view.len()).map(end).collect()
-    }
-
     /// Whether each record of a batch is expired.
     fn expired(&self, view: &RecordsView<'_>) -> Vec<bool> {
         let is_past = |(row, end)| self.now_for(view.record_id(row)).is_some_and(|now| now >= end);
-        self.ends(view).into_iter().enumerate().map(is_past).collect()
+        self.retention.ends(view).into_iter().enumerate().map(is_past).collect()
     }
 
     /// When to rewrite the shard without its expired records: as soon as half of them are expired,
@@ -84,7 +70,7 @@ impl PurgeFilter {
     pub(crate) fn sampled_ends(&self, segment: &ShardReader) -> Result<Vec<UnixNanos>, ShardError> {
         const SAMPLED_MIN: usize = 4_096;
         let mut ends = Vec::new();
-        self.read_ages(segment, &mut |view| ends.extend(self.ends(view)))?;
+        self.read_ages(segment, &mut |view| ends.extend(self.retention.ends(view)))?;
         ends.sort_unstable();
         let last = ends.pop();
         let step = (ends.len() / SAMPLED_MIN).max(1);
@@ -112,10 +98,7 @@ impl PurgeFilter {
         shard: &ShardReader,
         visit: &mut dyn FnMut(&RecordsView<'_>),
     ) -> Result<(), ShardError> {
-        let mut columns = RequiredColumns::default().with(&TIME_COLUMNS).with(&[column::RECORD_ID]);
-        if self.retention.rules.iter().any(|it| !it.services.is_empty()) {
-            columns = columns.with(&[column::SERVICE_NAME, column::RESOURCE]);
-        }
+        let columns = self.retention.columns(shard.meta.signal).with(&[column::RECORD_ID]);
         shard.read(&shard.all(), Projection::Columns(&columns), &mut |view, _| {
             visit(view);
             Ok(true)

@@ -167,6 +167,11 @@ macro_rules! row_context {
             &mut self.common.attributes
         }
 
+        /// The same attributes, for reading.
+        pub fn staged_attributes(&self) -> &AttributesBuilder {
+            &self.common.attributes
+        }
+
         /// Rows appended so far.
         pub fn len(&self) -> usize {
             self.common.rows

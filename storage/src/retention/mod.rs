@@ -1,7 +1,7 @@
 //! Defines how long records are kept.
 //!
-//! The *sender* of a record is the service that its envelope names, if its line names another one.
-//! The longer retention of the two counts.
+//! The sender of a log and its line may name different services. One name becomes the service, and
+//! the other stays in the resource or an attribute. The longest retention of these names counts.
 
 mod confirmation;
 mod selection;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{SENDER_KEY, Signal, Tenant, UnixNanos, Value};
+use crate::model::{Signal, Tenant, UnixNanos};
 use crate::predicate::Wildcard;
 
 pub(crate) use confirmation::Confirmation;
@@ -77,27 +77,11 @@ pub(crate) struct RetentionInForce {
     pub(crate) confirmation: Option<Confirmation>,
 }
 
-/// The names that decide how long a record is kept.
-#[derive(Clone, Copy, Debug)]
-pub struct ServiceNames<'a> {
-    /// The service of the record.
-    pub service: &'a str,
-    /// Its sender, from [`sender_of`].
-    pub sender: Option<&'a str>,
-}
-
-/// Reads the sender from a resource in typed JSON.
-pub fn sender_of(resource: &str) -> Option<String> {
-    // Most resources can be skipped without parsing them.
-    if !resource.contains(SENDER_KEY) {
-        return None;
-    }
-    Some(Value::from_json(resource).ok()?.get(SENDER_KEY)?.text())
-}
-
 impl Retention {
     /// The retention of a service whose records never expire although others do.
     pub const FOREVER_MS: u64 = u64::MAX;
+    /// The attributes in which the line of a log names a service. The first one that it has counts.
+    pub const SERVICE_KEYS: [&str; 3] = ["service", "service.name", "service_name"];
 
     /// The retention of one tenant. The first of these that is set counts: its rule for the
     /// service, the general rule for the service, its own duration, the general duration.
@@ -133,15 +117,6 @@ impl Retention {
         own.or(self.of(signal)).filter(|kept| *kept != Retention::FOREVER_MS)
     }
 
-    /// How long a record is kept, in milliseconds; `None`: it never expires.
-    pub fn record_kept_ms(&self, signal: Signal, names: ServiceNames<'_>) -> Option<u64> {
-        let of_service = self.kept_ms(signal, names.service)?;
-        match names.sender {
-            Some(sender) => Some(of_service.max(self.kept_ms(signal, sender)?)),
-            None => Some(of_service),
-        }
-    }
-
     /// The durations after which some records of a signal expire, in milliseconds.
     pub(crate) fn durations_ms(&self, signal: Signal) -> impl Iterator<Item = u64> {
         self.all(signal).flatten().filter(|kept| *kept != Retention::FOREVER_MS)
@@ -152,11 +127,6 @@ impl Retention {
         let all = self.tenants.iter().map(|it| &it.own).chain([self]);
         let ends = all.flat_map(|it| Signal::ALL.map(|signal| it.end_of_any(signal, time)));
         ends.fold(UnixNanos::MAX, Ord::min)
-    }
-
-    /// When a record expires.
-    fn end(&self, signal: Signal, names: ServiceNames<'_>, time: UnixNanos) -> UnixNanos {
-        self.record_kept_ms(signal, names).map_or(UnixNanos::MAX, |kept| later(time, kept))
     }
 
     /// When the last records of a signal with this time expire, whatever their service.
@@ -257,16 +227,6 @@ impl RetentionInForce {
     pub(crate) fn only_for_ever(&self, tenant: &Tenant) -> RetentionInForce {
         let rules = self.rules.iter().map(|it| it.only_for_ever(tenant)).collect();
         RetentionInForce { rules, confirmation: None }
-    }
-
-    /// When a record expires.
-    pub(crate) fn end(
-        &self,
-        signal: Signal,
-        names: ServiceNames<'_>,
-        time: UnixNanos,
-    ) -> UnixNanos {
-        self.latest(|it| it.end(signal, names, time))
     }
 
     /// A time at which all records of a signal with this time are expired.

@@ -1,12 +1,13 @@
-//! Describes the expired records as conditions, so that a preview counts them from indexes and
-//! summaries. The purge decides row by row. The law of removals holds both equal
-//! (`tests/support/removal`).
+//! Turns a retention into conditions on records. The preview counts with them, from indexes and
+//! summaries where it can, and the purge tests rows with them.
 
 use std::collections::BTreeSet;
 
-use super::{Retention, RuleName};
-use crate::model::{SENDER_KEY, Signal, UnixNanos};
-use crate::predicate::{Field, FieldTest, Predicate, Wildcard};
+use super::{Retention, RetentionInForce, RuleName, later};
+use crate::model::{RecordsView, SENDER_KEY, Signal, UnixNanos};
+use crate::predicate::{
+    Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, Wildcard, without,
+};
 
 /// The expired records of one signal whose age lies between two durations of a retention.
 #[derive(Clone, Debug)]
@@ -16,6 +17,40 @@ pub(crate) struct AgeBand {
     pub(crate) end: UnixNanos,
     signal: Signal,
     age_ms_min: u64,
+}
+
+impl RetentionInForce {
+    /// When each record of a batch expires.
+    pub(crate) fn ends(&self, view: &RecordsView<'_>) -> Vec<UnixNanos> {
+        let mut ends = vec![UnixNanos::MIN; view.len()];
+        for rules in &self.rules {
+            let mut longer = Vec::from_iter(0..view.len() as u32);
+            for ms in BTreeSet::from_iter(rules.durations_ms(view.signal)) {
+                let rows = rules.kept_at_most(view.signal, ms).select(view, &longer);
+                for row in rows.iter().map(|row| *row as usize) {
+                    ends[row] = ends[row].max(later(view.time(row), ms));
+                }
+                longer = without(longer, &rows);
+            }
+
+            // No duration applies to the rest.
+            for row in longer {
+                ends[row as usize] = UnixNanos::MAX;
+            }
+        }
+        ends
+    }
+
+    /// The columns that [`RetentionInForce::ends`] reads.
+    pub(crate) fn columns(&self, signal: Signal) -> RequiredColumns {
+        let mut columns = RequiredColumns::default().with(&TIME_COLUMNS);
+        for rules in &self.rules {
+            for ms in BTreeSet::from_iter(rules.durations_ms(signal)) {
+                columns = columns.with_predicate(&rules.kept_at_most(signal, ms));
+            }
+        }
+        columns
+    }
 }
 
 impl Retention {
@@ -59,12 +94,16 @@ impl Retention {
         if self.keeps_all_at_most(signal, ms) {
             return Predicate::Signal(signal);
         }
-        let has_sender = Predicate::Field { field: sender(), test: FieldTest::Exists };
-        Predicate::And(vec![
-            Predicate::Signal(signal),
-            self.name_kept_at_most(&Field::Service, signal, ms),
-            Predicate::Or(vec![not(has_sender), self.name_kept_at_most(&sender(), signal, ms)]),
-        ])
+        let mut all =
+            vec![Predicate::Signal(signal), self.name_kept_at_most(&Field::Service, signal, ms)];
+        if signal == Signal::Logs {
+            for field in other_names() {
+                let is_short = self.name_kept_at_most(&field, signal, ms);
+                let is_absent = not(Predicate::Field { field, test: FieldTest::Exists });
+                all.push(Predicate::Or(vec![is_absent, is_short]));
+            }
+        }
+        Predicate::And(all)
     }
 
     /// Tests whether the first rule for the name in a field has at most this duration.
@@ -88,9 +127,10 @@ impl Retention {
 }
 
 impl RuleName {
-    /// Selects the records whose service or sender has this name.
+    /// Selects the records that have this name for a service.
     pub(crate) fn named_records(&self) -> Predicate {
-        Predicate::Or(vec![self.test_of(Field::Service), self.test_of(sender())])
+        let fields = [Field::Service].into_iter().chain(other_names());
+        Predicate::Or(fields.map(|field| self.test_of(field)).collect())
     }
 
     fn test_of(&self, field: Field) -> Predicate {
@@ -102,8 +142,12 @@ impl RuleName {
     }
 }
 
-fn sender() -> Field {
-    Field::Resource(vec![SENDER_KEY.to_owned()])
+/// Where a log has the name that did not become its service.
+fn other_names() -> [Field; 2] {
+    [
+        Field::Resource(vec![SENDER_KEY.to_owned()]),
+        Field::Attribute(Retention::SERVICE_KEYS.map(str::to_owned).into()),
+    ]
 }
 
 fn not(inner: Predicate) -> Predicate {

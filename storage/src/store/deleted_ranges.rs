@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use arrow::array::RecordBatch;
 use serde::{Deserialize, Serialize};
 
-use super::cluster::Node;
 use super::write_request::PreparedWrite;
 use super::{Store, StoreInner};
 use crate::catalog::CatalogError;
@@ -55,9 +54,8 @@ impl Store {
         }
         let key = key_of(tenant);
         let documents = self.metadata();
-        let node = self.node.clone();
         let noted = self.blocking(move |store| {
-            let deleted_at = now(store, node.as_deref()).map_err(|error| error.to_string())?;
+            let deleted_at = store.mode.arrival_clock(store).map_err(|error| error.to_string())?;
             let updated = documents.update(&key, |content| {
                 let mut all = content.as_deref().map(parse).unwrap_or_default();
                 all.extend(ranges.0.values().map(|range| DeletedRange { deleted_at, ..*range }));
@@ -76,11 +74,10 @@ impl Store {
     /// failure is only logged, because the request itself has succeeded.
     pub async fn count_deleted(&self, request: RepeatedRequest) -> usize {
         let documents = self.metadata();
-        let node = self.node.clone();
         let counted = self.blocking(move |store| {
             let document = documents.get(&key_of(&request.tenant));
             let Some(document) = document.map_err(|error| error.to_string())? else { return Ok(0) };
-            let arrival = first_arrival(store, node.as_deref(), &request.digest);
+            let arrival = first_arrival(store, &request.digest);
             let arrival = arrival.map_err(|error| error.to_string())?;
             let mut ranges = parse(&document.content);
             ranges.retain(|range| range.deleted_at >= arrival);
@@ -110,14 +107,19 @@ impl PreparedWrite {
 impl DeletedRanges {
     /// Adds a record. The view needs its service and its time.
     pub fn add(&mut self, view: &RecordsView<'_>, row: usize) {
-        let source = source_of(view, row);
         let time = view.time(row);
-        let own = DeletedRange {
-            source: Some(source),
-            oldest: time,
-            newest: time,
-            deleted_at: UnixNanos::MIN,
-        };
+        self.add_range(source_of(view.signal, view.service(row)), time, time);
+    }
+
+    /// Adds all records of a service up to a time.
+    pub(crate) fn add_until(&mut self, service: &str, newest: UnixNanos) {
+        for signal in Signal::ALL {
+            self.add_range(source_of(signal, service), UnixNanos::MIN, newest);
+        }
+    }
+
+    fn add_range(&mut self, source: u32, oldest: UnixNanos, newest: UnixNanos) {
+        let own = DeletedRange { source: Some(source), oldest, newest, deleted_at: UnixNanos::MIN };
         self.0.entry(source).and_modify(|range| *range = range.union(own)).or_insert(own);
     }
 }
@@ -134,7 +136,7 @@ impl DeletedRange {
 }
 
 fn is_in_any(ranges: &[DeletedRange], view: &RecordsView<'_>, row: usize) -> bool {
-    let source = source_of(view, row);
+    let source = source_of(view.signal, view.service(row));
     // A record without a time gets another one at each arrival.
     let time = view.has_own_time(row).then(|| view.time(row));
     ranges.iter().any(|range| {
@@ -144,8 +146,8 @@ fn is_in_any(ranges: &[DeletedRange], view: &RecordsView<'_>, row: usize) -> boo
 }
 
 /// Hashes the signal and the service of a record, so that no deleted text is kept.
-fn source_of(view: &RecordsView<'_>, row: usize) -> u32 {
-    crc32fast::hash(view.service(row).as_bytes()) ^ u32::from(view.signal == Signal::Spans)
+fn source_of(signal: Signal, service: &str) -> u32 {
+    crc32fast::hash(service.as_bytes()) ^ u32::from(signal == Signal::Spans)
 }
 
 fn merge_earliest(ranges: &mut Vec<DeletedRange>) {
@@ -154,21 +156,9 @@ fn merge_earliest(ranges: &mut Vec<DeletedRange>) {
     ranges.splice(..0, merged);
 }
 
-/// Reads the clock that dates requests. In a cluster, that is the clock of the catalog.
-fn now(store: &StoreInner, node: Option<&Node>) -> Result<UnixNanos, CatalogError> {
-    node.map_or_else(|| Ok(store.shard_writer.clock.now()), |node| node.catalog.arrival_clock())
-}
-
 /// Returns when a request was stored, or an earlier time if that is no longer known.
-fn first_arrival(
-    store: &StoreInner,
-    node: Option<&Node>,
-    digest: &RequestDigest,
-) -> Result<UnixNanos, CatalogError> {
-    let known = match node {
-        Some(node) => node.catalog.arrival_of(digest)?,
-        None => store.dedup_window.arrival_of(digest),
-    };
+fn first_arrival(store: &StoreInner, digest: &RequestDigest) -> Result<UnixNanos, CatalogError> {
+    let known = store.mode.arrival_of(store, digest)?;
     // A node that has seen only a repeat remembers it for up to one window longer than the catalog.
     let window_ns = store.settings.dedup_window_ms.saturating_mul(1_000_000);
     Ok(known.unwrap_or(UnixNanos(store.shard_writer.seen_since().0.saturating_sub(window_ns))))

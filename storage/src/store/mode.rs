@@ -9,8 +9,9 @@ use super::maintenance::MaintenanceRound;
 use super::write_request::AppendError;
 use crate::catalog::CatalogError;
 use crate::compaction::Claimed;
+use crate::model::UnixNanos;
 use crate::read::snapshot::ScanPeers;
-use crate::wal::SeqNo;
+use crate::wal::{RequestDigest, SeqNo};
 
 /// The name of a thread, and what it does until the store closes.
 pub(crate) type Thread = (&'static str, Box<dyn FnOnce(&StoreInner) + Send>);
@@ -35,6 +36,20 @@ pub(crate) trait Mode: Send + Sync {
 
     /// Makes a group of requests durable, and answers their senders.
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>);
+
+    /// Reads the clock that dates requests.
+    fn arrival_clock(&self, store: &StoreInner) -> Result<UnixNanos, CatalogError> {
+        Ok(store.shard_writer.clock.now())
+    }
+
+    /// Returns when a request was stored; none after the deduplication window.
+    fn arrival_of(
+        &self,
+        store: &StoreInner,
+        digest: &RequestDigest,
+    ) -> Result<Option<UnixNanos>, CatalogError> {
+        Ok(store.dedup_window.arrival_of(digest))
+    }
 
     /// Why no request is accepted at the moment, whatever its size.
     fn refusal(&self, _store: &StoreInner) -> Option<AppendError> {

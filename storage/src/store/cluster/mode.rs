@@ -10,12 +10,14 @@ use super::postgres::database::CallError;
 use crate::catalog::CatalogError;
 use crate::compaction::{Claimed, MergeMode};
 use crate::metrics::Step;
+use crate::model::UnixNanos;
 use crate::read::snapshot::ScanPeers;
 use crate::store::StoreInner;
 use crate::store::group_commit::PendingWrite;
 use crate::store::maintenance::MaintenanceRound;
 use crate::store::mode::{Mode, Thread, thread};
 use crate::store::write_request::AppendError;
+use crate::wal::RequestDigest;
 
 /// How often a round is repeated before the caller of a merge is told of its failure.
 const MERGE_RETRIES: u32 = 2;
@@ -59,6 +61,18 @@ impl Mode for Node {
 
     fn commit(&self, store: &StoreInner, group: Vec<PendingWrite>) {
         self.commit_group(store, group);
+    }
+
+    fn arrival_clock(&self, _store: &StoreInner) -> Result<UnixNanos, CatalogError> {
+        self.catalog.arrival_clock()
+    }
+
+    fn arrival_of(
+        &self,
+        _store: &StoreInner,
+        digest: &RequestDigest,
+    ) -> Result<Option<UnixNanos>, CatalogError> {
+        self.catalog.arrival_of(digest)
     }
 
     fn refusal(&self, store: &StoreInner) -> Option<AppendError> {

@@ -4,6 +4,7 @@
 //! The settings have the *requested* retention, and the catalog has the *confirmed* one. A change
 //! that deletes nothing by any clock confirms itself.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -16,6 +17,7 @@ use crate::metadata::MetadataStore;
 use crate::model::{RecordId, UnixNanos};
 use crate::retention::{Confirmation, Retention, RetentionInForce};
 use crate::settings::StoreSettings;
+use crate::store::deleted_ranges::DeletedRanges;
 use crate::store::{Store, StoreInner};
 
 /// A change is examined again after this time if some records could not be read.
@@ -139,7 +141,18 @@ impl Store {
             store.closed.1.notify_all();
             Ok(())
         })
-        .await
+        .await?;
+
+        // An import that is repeated after a longer retention must not seem to succeed.
+        let mut deleted: BTreeMap<_, DeletedRanges> = BTreeMap::new();
+        for records in &change.records {
+            let ranges = deleted.entry(&records.tenant).or_default();
+            ranges.add_until(&records.service, change.newest.unwrap_or(change.time));
+        }
+        for (tenant, ranges) in deleted {
+            self.note_deletion(tenant, ranges).await;
+        }
+        Ok(())
     }
 }
 

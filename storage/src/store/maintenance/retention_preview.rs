@@ -19,6 +19,10 @@ const LOGGED_MAX: usize = 20;
 /// Explains a change that waits although it would delete nothing now.
 const CLOCK_IN_DOUBT: &str = "the newest record is ahead of the clock of the server, and by its \
                               time the new retention would delete stored records";
+const NEWEST_EXPIRES: &str = "even the newest record would be deleted: check the unit of the \
+                              retention, and the clock of the server";
+const NEEDS_SPACE: &str = "the server cannot write now: it deletes the wholly expired shards \
+                           first, and the other records when it has space to rewrite theirs";
 
 /// What a confirmation of the requested retention deletes: all stored records that are past it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,7 +41,7 @@ pub struct RetentionChange {
     pub records: Vec<ExpiringRecords>,
     /// Why some records were not counted.
     pub failures: Vec<String>,
-    /// The rules that match no tenant or service, and doubts about the clock.
+    /// Warnings, such as rules that match no tenant or service.
     pub warnings: Vec<String>,
 }
 
@@ -60,6 +64,13 @@ impl StoreInner {
         if change.records.is_empty() && change.failures.is_empty() && !self.is_retention_harmless()
         {
             change.warnings.push(CLOCK_IN_DOUBT.to_owned());
+        }
+        if change.newest.is_some() && change.newest >= self.state.read().newest(UnixNanos::MAX) {
+            change.warnings.push(NEWEST_EXPIRES.to_owned());
+        }
+        let failures = [&self.last_flush_failure, &self.last_append_failure];
+        if failures.iter().any(|it| it.lock().is_some()) && !self.mode.is_shared() {
+            change.warnings.push(NEEDS_SPACE.to_owned());
         }
         change
     }
@@ -98,7 +109,10 @@ impl StoreInner {
         let in_force = self.retention.in_force();
         let rules = serde_json::to_vec(&in_force.rules).expect("a retention is a plain struct");
         let id = blake3::hash(&rules).to_hex()[..16].to_owned();
-        let before = self.state.read().next_record;
+        let before = {
+            let state = self.state.read();
+            state.replay.map_or(state.next_record, |replay| replay.readable)
+        };
         let mut change = RetentionChange { id, time, before, ..RetentionChange::default() };
 
         for tenant in self.tenants_with_records() {
@@ -213,7 +227,7 @@ fn first_of(band: &AgeBand, ascending: bool) -> Search {
     Search { predicate, start: band.start, end: Some(band.end), ascending, after: None, limit: 1 }
 }
 
-/// Whether it is certain that no record has a name as its service or its sender.
+/// Whether it is certain that no record has this name for a service.
 fn lacks(snapshot: &Snapshot, service: &RuleName, cancelled: &dyn Fn() -> bool) -> bool {
     let predicate = service.named_records();
     let search =
