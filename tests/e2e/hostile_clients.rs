@@ -3,12 +3,13 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::Duration;
 
 use opentelemetry_proto::tonic::collector::logs::v1::logs_service_client::LogsServiceClient;
 use prost::Message as _;
 
 use crate::guard::token;
-use crate::harness::{Answer, Server, poll, post, request_with};
+use crate::harness::{Answer, Server, let_pass, poll, post, request_with};
 use crate::otlp;
 
 const PROTOBUF: &str = "application/x-protobuf";
@@ -195,11 +196,11 @@ fn otlp_76_incomplete_and_slow_requests_time_out() {
     // Sends one byte at a time until the server closes the connection.
     let mut slow = connect(&server.otlp_http(), head);
     let mut sent = 0;
-    poll("the end of a body of single bytes", || {
+    while slow.write_all(b" ").is_ok() {
         sent += 1;
-        slow.write_all(b" ").is_err().then_some(())
-    });
-    assert!(sent < 10_000, "{sent} bytes");
+        assert!(sent < 10_000, "{sent} bytes");
+        let_pass(Duration::from_millis(10));
+    }
 }
 
 #[test]

@@ -15,6 +15,10 @@ use tempfile::TempDir;
 /// A program that hangs fails its test instead of the whole run. No test measures time with this.
 const DEADLINE: Duration = Duration::from_secs(120);
 
+/// The limits of the pause between two checks of [`poll`].
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(10);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(200);
+
 /// Records on a page when all records are read.
 const PAGE_RECORDS: &str = "1000";
 
@@ -483,13 +487,16 @@ fn agent() -> ureq::Agent {
 
 /// Calls a function until it returns a value, and fails at the deadline.
 pub fn poll<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + DEADLINE;
+    let began = Instant::now();
     loop {
         if let Some(found) = check() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited {} s in vain for {what}", DEADLINE.as_secs());
-        std::thread::sleep(Duration::from_millis(10));
+        let waited = began.elapsed();
+        assert!(waited < DEADLINE, "waited {} s in vain for {what}", DEADLINE.as_secs());
+
+        // A check may run a query or start a program. With short pauses, a long wait fills a core.
+        std::thread::sleep((waited / 20).clamp(POLL_PAUSE_MIN, POLL_PAUSE_MAX));
     }
 }
 
