@@ -33,12 +33,14 @@ fn a_backlog_beyond_memory_is_accepted_named_in_answers_and_flushed_later() {
     let cluster = cluster_with(1_800_000);
     let (ingest, query) = (cluster.node("ingest"), cluster.node("query"));
     assert!((0..BATCHES).all(|number| ingest.try_send(&batch(0, number))));
-    for node in [&query, &cluster.node("query")] {
+    let late = cluster.node("query");
+    for node in [&query, &late] {
         let (found, reasons) = count(node);
         let waiting = BATCHES * BATCH_RECORDS - found;
         assert!(found > 0 && reasons.contains(&format!("\"{waiting} records wait")), "{reasons}");
         assert!(node.metric("needle_storage_live_bytes") <= 2 * MEMORY_BYTES);
     }
+    late.stop();
     let newest = [("q", &*format!("id:batch-0-{}", BATCHES - 1))];
     assert_eq!(query.get("/api/v1/count", &newest).expect(200)["count"], BATCH_RECORDS);
 

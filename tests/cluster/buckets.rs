@@ -31,16 +31,15 @@ fn copy_store_of_running(cluster: &Cluster, node: &Node) -> String {
 
 /// Waits until a node has added an entry with the current version to the journal.
 fn write_journal(cluster: &Cluster) {
+    cluster.postgres.sql(MAKE_ENTRY_DUE);
+    poll("an entry", || is_journal_current(cluster).then_some(()));
+}
+
+fn is_journal_current(cluster: &Cluster) -> bool {
     let is_current = "select count(*) from needle.recovery, needle.counters, needle.head
         where journalled > now() - interval '1 minute' and name = 'journalled'
             and issued = version";
-    cluster.postgres.sql(MAKE_ENTRY_DUE);
-    poll("an entry", || (cluster.postgres.sql(is_current).trim() == "1").then_some(()));
-}
-
-fn stop(mut node: Node) {
-    node.process.signal(Signal::TERM);
-    node.process.wait();
+    cluster.postgres.sql(is_current).trim() == "1"
 }
 
 #[track_caller]
@@ -64,7 +63,7 @@ fn an_old_copy_is_refused_unchanged_and_needs_an_empty_database() {
         assert_refused(&cluster.run(&[command, &["--store", &old]].concat()), BEHIND);
     }
     assert_has_lines(&node.url(), 20);
-    stop(node);
+    node.stop();
 
     cluster.postgres.sql(AS_RELEASED);
     assert_node_refuses(&cluster, &old, "it lacks _needle/log/");
@@ -104,7 +103,7 @@ fn a_stopped_cluster_moves_to_a_whole_copy_and_then_refuses_its_first_store() {
     node.send(&lines(0..10));
     node.flush(false);
     write_journal(&cluster);
-    stop(node);
+    node.stop();
     let moved = copy_store(&cluster);
     fs::remove_dir_all(cluster.path("copy/default")).unwrap();
     assert_node_refuses(&cluster, &moved, "it lacks default/logs/");
@@ -114,17 +113,22 @@ fn a_stopped_cluster_moves_to_a_whole_copy_and_then_refuses_its_first_store() {
     let node = cluster.node_with("ingest,query", &["--store", &moved]);
     node.send(&lines(10..20));
     assert_has_lines(&node.url(), 20);
-    stop(node);
+    node.stop();
     assert_refused(&run(&mut cluster.serve("all")), "old or incomplete copy");
 }
 
 #[test]
 fn a_copy_from_just_before_a_clean_stop_is_refused_at_the_same_address() {
-    let cluster = Cluster::on_files();
-    let node = cluster.node("ingest");
-    copy_store_of_running(&cluster, &node);
-    node.send(&lines(0..10));
-    stop(node);
+    // A stop waits only a second for its journal entry, which a busy machine can miss.
+    let cluster = (0..3).find_map(|_| {
+        let cluster = Cluster::on_files();
+        let node = cluster.node("ingest");
+        copy_store_of_running(&cluster, &node);
+        node.send(&lines(0..10));
+        node.stop();
+        is_journal_current(&cluster).then_some(cluster)
+    });
+    let cluster = cluster.expect("a stop brings the journal up to date");
     fs::remove_dir_all(cluster.path("store")).unwrap();
     fs::rename(cluster.path("copy"), cluster.path("store")).unwrap();
     assert_refused(&run(&mut cluster.serve("all")), BEHIND);

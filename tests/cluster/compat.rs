@@ -3,7 +3,7 @@
 use needle_test_support::compat::{Recording, copy, replay};
 
 use crate::harness::{json_lines, poll, post, repository, request_with, stdout_of};
-use crate::nodes::Cluster;
+use crate::nodes::{Cluster, SETTINGS, SHORT_LEASE};
 use crate::recovery::reports;
 
 #[test]
@@ -23,7 +23,12 @@ fn a_cluster_of_2e06faa_gives_the_answers_of_its_program_and_takes_new_records()
     // Without an index node, the unflushed records stay in the log.
     recording.assert_same_at(&cluster.node("query").url(), "as it was");
 
+    // The purge waits until this node has closed the sessions of the killed ones. It does so only
+    // after it has run for its own lease.
+    cluster.end_leases();
+    cluster.configure(SHORT_LEASE);
     let node = cluster.node("all");
+    cluster.configure(SETTINGS);
     stdout_of(&node.cli(&["flush", "--merge", "--token", token]));
     recording.assert_same_at(&cluster.node("query").url(), "after a merge");
 

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 
 use serde_json::{Value, json};
 
-use crate::harness::request;
+use crate::harness::{poll, request};
 use crate::nodes::{Cluster, Node};
 
 const ORDER: &str = "order-7f3a9c1e55";
@@ -48,10 +48,15 @@ fn pages_of_a_journey_fit_together_on_any_node_until_a_deletion() {
 
     // The first node has the journey in its cache, and is next asked when no tombstone is left.
     delete(&nodes[1], PART);
-    nodes[1].flush(true);
-    for node in &nodes {
-        assert_eq!(page(node, &second).expect(409)["error"]["code"], "stale_cursor");
-    }
+    std::thread::scope(|scope| {
+        // This call returns only when the journey has left that cache.
+        scope.spawn(|| nodes[1].flush(true));
+        let tombstones = || cluster.postgres.sql("select count(*) from needle.tombstones");
+        poll("the purge", || (tombstones().trim() == "0").then_some(()));
+        for node in &nodes {
+            assert_eq!(page(node, &second).expect(409)["error"]["code"], "stale_cursor");
+        }
+    });
     delete(&nodes[1], ORDER);
     page(&nodes[0], &second).expect(404);
 }

@@ -5,14 +5,12 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::harness::{Process, needle, poll, post, request, run, stdout_of};
-use crate::nodes::{Cluster, Node};
+use crate::nodes::{Cluster, Node, SHORT_LEASE};
 use crate::records::{assert_has_lines, lines};
 use crate::relay::Relay;
 use crate::servers::{Postgres, catalog_at};
 use crate::tokens_required::create_token;
 
-/// With a short lease, the nodes write the journal more often, and wait less for its silence.
-const SHORT_LEASE: &str = "[cluster]\nlease_ms = 4000\n[storage]\nflush_interval_ms = 500";
 const KINDS: [&str; 3] = ["saved-searches", "boards", "alerts/rules"];
 const RIVAL: &str = "nodes of another database";
 

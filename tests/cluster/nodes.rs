@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -13,13 +14,17 @@ use crate::harness::{
 use crate::servers::{Azurite, Postgres, S3, files_below};
 
 /// Leases keep their default of 60 s, so that none ends because the machine is busy.
-const SETTINGS: &str = "[cluster]
+pub(crate) const SETTINGS: &str = "[cluster]
 commit_interval_ms = 20
 distributed_rows_min = 1
 [storage]
 flush_interval_ms = 500
 clock_trust_ms = 100
 ";
+
+/// With a short lease, the nodes write the journal more often, and wait less for its silence.
+pub(crate) const SHORT_LEASE: &str =
+    "[cluster]\nlease_ms = 4000\n[storage]\nflush_interval_ms = 500";
 
 /// A cluster: its servers, and the settings of its nodes.
 pub(crate) struct Cluster {
@@ -197,6 +202,13 @@ impl Node {
         let process = Process::spawn(command.env("NEEDLE_DATA", data.path()));
         process.wait_for("ready");
         Node { process, _data: data }
+    }
+
+    /// Shuts the node down, which closes its session. A dropped node is killed, and the others keep
+    /// the objects that it may read until its lease ends.
+    pub(crate) fn stop(mut self) {
+        self.process.signal(Signal::TERM);
+        self.process.wait();
     }
 
     /// Whether a search of all records is complete.

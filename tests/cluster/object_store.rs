@@ -69,6 +69,11 @@ fn deleted_records_leave_the_disks_of_running_and_of_restarted_nodes() {
         process
     });
     stopped.kill();
+    // Otherwise the purge would wait for the end of its lease.
+    cluster.postgres.sql(
+        "update needle.nodes set closed = now()
+        where session = (select max(session) from needle.nodes)",
+    );
     request("DELETE", &format!("{}/api/v1/records?id=order-deleted-1", node.url())).expect(200);
     node.flush(true);
     poll("the cache of the running node", || (!has_record("running")).then_some(()));

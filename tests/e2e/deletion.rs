@@ -211,6 +211,8 @@ fn a_retention_that_would_delete_one_record_waits_for_its_own_confirmation() {
     let confirmed = server.cli(&["delete", "--retention", "--yes", "--token", &admin]);
     assert_eq!(stdout_of(&confirmed), "confirmed: the server will delete 2 records\n");
     send(&server, &admin, &aged(2, "audit-api")).expect(400);
+    // Records expire only in shards, and one is still in memory.
+    as_caller(&server, "POST", "/api/v1/admin/flush", &admin).expect(200);
     poll("the expiry", || {
         (as_caller(&server, "GET", "/api/v1/count", &admin).json()["count"] == 1).then_some(())
     });
