@@ -17,7 +17,7 @@ pub(crate) const SETTINGS: &str = "[storage]
 flush_bytes = 200000
 memtable_bytes_max = 2000000
 flush_interval_ms = 100
-wal_segment_bytes = 50000
+wal_segment_bytes = 8192
 blocking_replay_bytes_max = 5000
 disk_reserve_bytes = 65536
 ";
@@ -157,7 +157,8 @@ pub(crate) fn live(
 ) -> (Verdict, Tally) {
     let mounted = mounted();
     mounted.volume().ignores_syncs = ignores_syncs;
-    let round = Round::default();
+    let is_long_run = ["FAULTS", "DURATION"].into_iter().any(|name| crate::number(name).is_some());
+    let round = Round { is_light: !is_long_run, ..Round::default() };
     let mut life = Life::new(mounted, &round, Random::of(seed, number));
     let mut oracle = Oracle::default();
     let mut process = life.start();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::{poll, try_get, try_post};
+use crate::harness::{let_pass, poll, try_get, try_post};
 use crate::oracle::{Answer, Batch, FoundRecord};
 use crate::random::Random;
 
@@ -60,6 +60,8 @@ pub struct Round {
     pub address: Address,
     pub acknowledged: AtomicU64,
     pub stop: AtomicBool,
+    /// Whether the clients send small batches with pauses, which leaves less to merge and to check.
+    pub is_light: bool,
 }
 
 /// Ends the clients when the test ends, even by a failed assertion. Otherwise they would wait
@@ -82,7 +84,8 @@ impl Round {
         while !self.stop.load(Ordering::Relaxed) {
             let is_repetition = !batches.is_empty() && random.happens(0.1);
             if !is_repetition {
-                let (records, first) = (random.between(1, 60), random.below(1_000));
+                let records = random.between(1, if self.is_light { 12 } else { 60 });
+                let first = random.below(1_000);
                 let producer = producers + batches.len() as u64;
                 batches.push(Batch {
                     producer,
@@ -115,6 +118,9 @@ impl Round {
             }
             batches[at].answer = Answer::Yes;
             self.acknowledged.fetch_add(1, Ordering::Relaxed);
+            if self.is_light {
+                let_pass(Duration::from_millis(random.below(80)));
+            }
         }
         batches
     }
