@@ -10,9 +10,8 @@ use crate::records::{assert_has_lines, lines};
 const SHARDS: u64 = 48;
 const SHARD_RECORDS: u64 = 6;
 
-/// A cluster with small shards, of which four fill a merged one.
-fn filled() -> Cluster {
-    let cluster = Cluster::start();
+/// Gives a cluster small shards, of which four fill a merged one.
+fn filled(cluster: Cluster) -> Cluster {
     cluster.configure("[storage]\nmerge_rows_max = 1");
     let mut one = Server::start_with(&["--config", &cluster.path("needle.toml")]);
     for part in lines(0..SHARDS * SHARD_RECORDS).chunks(SHARD_RECORDS as usize) {
@@ -36,7 +35,7 @@ fn claim_all_shards(cluster: &Cluster, session: u64) {
 
 #[test]
 fn each_merge_is_done_once_and_all_index_nodes_take_part() {
-    let cluster = filled();
+    let cluster = filled(Cluster::start());
     let (store, query) = (DelayProxy::to(cluster.s3().port), cluster.node("query"));
     // Otherwise the first node would finish before the others have started.
     claim_all_shards(&cluster, 0);
@@ -73,7 +72,7 @@ fn each_merge_is_done_once_and_all_index_nodes_take_part() {
 
 #[test]
 fn the_claims_of_a_node_that_is_gone_are_taken_over() {
-    let cluster = filled();
+    let cluster = filled(Cluster::on_files());
     claim_all_shards(&cluster, 7);
     let node = cluster.node("all");
     node.flush(true);

@@ -15,6 +15,7 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 import catalog_server
@@ -122,13 +123,19 @@ def read_answers(folder: Path) -> dict[str, Answer]:
     return dict(map(json.loads, (folder / "answers.jsonl").read_bytes().splitlines()))
 
 
+@cache
+def case_names(release: str) -> set[str]:
+    names: set[str] = set()
+    for file in (HERE / release).glob("*.jsonl"):
+        is_answers = file.name == "answers.jsonl"
+        names.update(read_answers(file.parent) if is_answers else read_requests(file))
+    return names
+
+
 def check_corrections() -> None:
     """Exits if a correction names an unknown release, case or scenario."""
     for entry in read_corrections():
-        names: set[str] = set()
-        for file in (HERE / entry.release).glob("*.jsonl"):
-            is_answers = file.name == "answers.jsonl"
-            names.update(read_answers(file.parent) if is_answers else read_requests(file))
+        names = case_names(entry.release)
         if entry.case not in names or not set(entry.scenarios or []) <= SCENARIOS.keys():
             sys.exit(f"corrected.toml: unknown release, case or scenario: {entry}")
 

@@ -54,8 +54,8 @@ fn peak_of(format: BodyFormat, body: &Bytes) -> (usize, bool) {
 }
 
 fn realistic(signal: Signal) -> Vec<u8> {
-    let workload = Workload { signal, seed: 3, records: 60_000 };
-    workload.batches_of(60_000).next().unwrap().body
+    let workload = Workload { signal, seed: 3, records: 20_000 };
+    workload.batches_of(20_000).next().unwrap().body
 }
 
 fn text(text: String) -> Option<AnyValue> {
@@ -108,13 +108,13 @@ fn bodies() -> Vec<(&'static str, BodyFormat, Vec<u8>)> {
         serde_json::to_vec(&ExportLogsServiceRequest::decode(&of_logs[..]).unwrap()).unwrap();
     let spans_json =
         serde_json::to_vec(&ExportTraceServiceRequest::decode(&of_spans[..]).unwrap()).unwrap();
-    let json_lines = (0..60_000).map(|n| {
+    let json_lines = (0..30_000).map(|n| {
         format!(
             "{{\"msg\":\"line {n}\",\"service\":\"shop\",\"request_id\":\"r-{n}\",\"n\":{n}}}\n"
         )
     });
     let text_lines =
-        (0..100_000).map(|n| format!("2026-06-01T12:00:00Z INFO request r-{n} done in {n} ms\n"));
+        (0..25_000).map(|n| format!("2026-06-01T12:00:00Z INFO request r-{n} done in {n} ms\n"));
     let one_text = LogRecord { body: text("long ".repeat(3 << 20)), ..LogRecord::default() };
     vec![
         ("logs as services send them", BodyFormat::OtlpLogsProtobuf, of_logs),
@@ -158,6 +158,7 @@ fn decoding_uses_a_small_multiple_of_the_body() {
         let free = if NEARLY_EMPTY.contains(&name) { FREE_BYTES } else { CONSTANT_BYTES };
         let has_lines = matches!(format, BodyFormat::TextLogs | BodyFormat::JsonLogs);
         let times = if has_lines { TEXT_TIMES_MAX } else { TIMES_MAX };
+        assert!(times * body.len() > CONSTANT_BYTES, "too small to test the multiple: {line}");
         if peak > (times * body.len()).max(free) {
             beyond.push(line);
         }

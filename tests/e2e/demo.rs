@@ -99,6 +99,7 @@ fn a_demo_with_a_duration_ends() {
     let any_port = "127.0.0.1:0";
     let arguments = [
         "demo",
+        "--no-history",
         "--requests",
         "5",
         "--exit",

@@ -190,7 +190,7 @@ fn a_tail_that_is_not_read_delays_no_other_client() {
         let lines: Vec<Value> = (0..500)
             .map(|n| {
                 json!({"ts": START + part * 500 + n, "service": "loud",
-                "msg": format!("{n} {padding}")})
+                "msg": format!("the line with the number {n} {padding}")})
             })
             .collect();
         server.send_lines(&lines);

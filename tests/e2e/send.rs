@@ -57,8 +57,8 @@ fn a_character_set_is_named_or_its_guess_is_reported() {
 fn a_line_above_the_limit_of_the_server_costs_no_other() {
     let (_folder, server) =
         configured("[ingest]\nrequest_bytes_max = 100000\nrecord_bytes_max = 100000\n");
-    let lines = format!("2026-12-01 10:00:00 INFO {}\n", "x".repeat(475)).repeat(1000);
-    let long = |bytes: usize| format!("2026-12-01 10:00:00 INFO {}\n", "y".repeat(bytes));
+    let long = |bytes| format!("2026-12-01 10:00:00 INFO the text is {}\n", "y".repeat(bytes));
+    let lines = long(463).repeat(1000);
     let file = [&*lines, &long(300_000), &lines, &long(5 << 20), &long(1)].concat();
     let output = send(&server, &[], file.as_bytes());
     let summary = String::from_utf8_lossy(&output.stdout);
