@@ -47,10 +47,12 @@ assert.ok(executablePath, "no browser was found: run `make tools`, or set CHROMI
 
 export const browser = await chromium.launch({ executablePath, args: ARGS });
 
+const VIEWPORT = { width: 1440, height: 900 };
+
 /** Opens a browser context. It has no animations, which would draw frames while a test waits. */
 export function newContext(options = {}) {
   return browser.newContext({
-    viewport: { width: 1440, height: 900 },
+    viewport: VIEWPORT,
     timezoneId: "Europe/Berlin",
     reducedMotion: "reduce",
     ...options,
@@ -74,14 +76,46 @@ process.on("exit", (code) => {
   process.exitCode = 1;
 });
 
+/** The options of a story that changes its context: its clock, its cookies or its permissions. */
+export const OWN_CONTEXT = {};
+
+/** The tab of the last story. A new one would start a process, and compile all scripts again. */
+let spareTab;
+
+async function takeTab(options) {
+  if (options || !spareTab) return (await newContext(options)).newPage();
+  const page = spareTab;
+  spareTab = undefined;
+  return page;
+}
+
+/** Removes what a story has left in its tab, and keeps the tab for the next one. */
+async function returnTab(page) {
+  for (const event of ["console", "pageerror", "request", "requestfinished", "requestfailed"])
+    page.removeAllListeners(event);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+
+  // This page has the storage of the UI, and no script that writes to it.
+  await page.goto(`${base}/favicon.svg`);
+  await page.evaluate(() => {
+    localStorage.clear();
+    sessionStorage.clear();
+  });
+
+  await page.mouse.move(-1, -1);
+  await page.setViewportSize(VIEWPORT);
+  await page.emulateMedia({ colorScheme: "light" });
+  spareTab = page;
+}
+
 /**
- * Runs `steps` on a fresh page; whatever the browser complains about fails it. The others run on.
+ * Runs `steps` in a clean tab; whatever the browser complains about fails it. The others run on.
+ * With `options`, the story has a browser context of its own.
  */
-export async function onPage(name, steps, options = {}) {
+export async function onPage(name, steps, options) {
   if (!chosen.test(name)) return;
   const began = Date.now();
-  const context = await newContext(options);
-  const page = await context.newPage();
+  const page = await takeTab(options);
   const complaints = [];
   page.on("console", (message) => message.type() === "error" && complaints.push(message.text()));
   page.on("pageerror", (error) => complaints.push(error.message));
@@ -99,26 +133,26 @@ export async function onPage(name, steps, options = {}) {
       await page.screenshot({ path: `${folder}/failed-${name.replace(/\W+/g, "-")}.png` });
     process.exitCode = 1;
     console.log(`FAILED  ${name}, at ${page.url()}: ${error.stack}`);
-    await context.close();
+    await page.context().close();
     return;
   }
-  await context.close();
+  if (options) await page.context().close();
+  else await returnTab(page);
   passed(`${name}, ${((Date.now() - began) / 1000).toFixed(1)} s`);
 }
 
 /** No violation of WCAG 2.2 AA that axe can find. */
 export async function assertAccessible(page, name) {
   // Evaluated through the debugger: the page's own policy (no inline scripts) stays as it is.
-  await page.evaluate(axeSource);
+  if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(axeSource);
   const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
-  const { violations } = await page.evaluate(
-    (values) =>
-      globalThis.axe.run(document, {
-        runOnly: { type: "tag", values },
-        resultTypes: ["violations"],
-      }),
-    tags,
-  );
+  const violations = await page.evaluate(async (values) => {
+    const results = await globalThis.axe.run(document, {
+      runOnly: { type: "tag", values },
+      resultTypes: ["violations"],
+    });
+    return results.violations;
+  }, tags);
   const words = violations.map(
     (one) =>
       `${one.id}: ${one.help}\n    ${one.nodes

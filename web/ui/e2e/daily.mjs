@@ -4,7 +4,16 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { api, assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
+import {
+  api,
+  assertAccessible,
+  assertFits,
+  base,
+  browser,
+  onPage,
+  OWN_CONTEXT,
+  poll,
+} from "./browser.mjs";
 
 // Each run has a batch of its own: the server may know the records and boards of another.
 const batch = `b${randomBytes(4).toString("hex")}`;
@@ -237,7 +246,11 @@ try {
   await sendLines(1, 5, { level: "error", message: "disk is full" });
 
   await onPage("a refresh keeps the open row in its place", refreshKeepsThePlace);
-  await onPage("the interval waits for a visible tab and a slow server", intervalWaits);
+  await onPage(
+    "the interval waits for a visible tab and a slow server",
+    intervalWaits,
+    OWN_CONTEXT,
+  );
   await onPage("results stay in an outage, and a page opens after it", outage);
   await onPage("errors lead to their records and the release", errorsAndHistory);
   await onPage("two people edit a board and lose nothing", boardOfTwo);

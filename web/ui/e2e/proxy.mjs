@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { base, browser, onPage, poll } from "./browser.mjs";
+import { base, browser, onPage, OWN_CONTEXT, poll } from "./browser.mjs";
 
 const { UPSTREAM, TOKEN } = process.env;
 const { port, pathname: path, origin } = new URL(base);
@@ -113,13 +113,15 @@ async function visit(page, complaints) {
   assert.deepEqual(outside, []);
 }
 
-await withNginx(`${UPSTREAM}/`, () => onPage("nginx removes the path", visit));
-await withNginx(UPSTREAM, () => onPage("nginx keeps the path", visit));
-await onPage("without nginx", async (page, complaints) => {
+async function visitDirectly(page, complaints) {
   await signIn(page, complaints, `${UPSTREAM}/journey/${ID}`);
   assert.equal(new URL(page.url()).pathname, `${path}/journey/${ID}`);
   await page.close();
   const others = complaints.splice(0).filter((text) => !text.includes(`elsewhere: ${UPSTREAM}/`));
   assert.deepEqual(others, []);
-});
+}
+
+await withNginx(`${UPSTREAM}/`, () => onPage("nginx removes the path", visit, OWN_CONTEXT));
+await withNginx(UPSTREAM, () => onPage("nginx keeps the path", visit, OWN_CONTEXT));
+await onPage("without nginx", visitDirectly, OWN_CONTEXT);
 await browser.close();
