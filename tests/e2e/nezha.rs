@@ -13,6 +13,14 @@ use needle_test_support::csv::{Row, rows};
 use needle_test_support::public_data;
 
 #[test]
+fn csv_with_quotes_is_parsed() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("log.csv"), "a,b\r\n\"1,\"\"x\"\"\n2\",\n").unwrap();
+    let row = [("a", "1,\"x\"\n2"), ("b", "")].map(|(name, value)| (name.into(), value.into()));
+    assert_eq!(rows(folder.path(), ".csv"), [Row::from(row)]);
+}
+
+#[test]
 #[ignore = "needs public data"]
 fn journeys_are_complete_and_every_log_is_on_its_span() {
     let (spans, lines) = source();

@@ -45,9 +45,3 @@ fn csv_records(text: &str) -> Vec<Vec<String>> {
     records.retain(|record| record.iter().any(|field| !field.is_empty()));
     records
 }
-
-#[test]
-fn csv_with_quotes_is_parsed() {
-    let records = csv_records("a,b\r\n\"1,\"\"x\"\"\n2\",\n");
-    assert_eq!(records, [["a", "b"], ["1,\"x\"\n2", ""]]);
-}
