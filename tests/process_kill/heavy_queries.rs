@@ -1,5 +1,5 @@
 //! Runs heavy statements and large searches of one tenant at once, in a container with 2 GiB. The
-//! server must go on, accept records, and answer a second tenant.
+//! server must go on, accept records, and answer a second tenant and small statements.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,6 +20,7 @@ const RECORDS: u64 = 3_000_000;
 const RECORDS_OF_A_BODY: u64 = 10_000;
 const SEARCHES: u64 = 32;
 const STATEMENTS: u64 = 8;
+const SMALL_STATEMENTS_MIN: u64 = 20;
 
 /// Tables and values of which any combination is a valid statement.
 const TABLES: [&str; 6] = [
@@ -50,6 +51,9 @@ const USES: [&str; 5] = [
 /// One client begins with this statement and a long timeout. Under this load, all others may time
 /// out before they have reached the limit of their memory.
 const TOO_LARGE: &str = "SELECT length(repeat(body, 100000)) FROM logs";
+/// With one record, each statement soon has its result or reaches the limit of its memory.
+const ONE_RECORD: &str = "logs AS (SELECT body, service, request_id, n FROM logs \
+    WHERE request_id = 'request-00000000' LIMIT 1),";
 const QUESTIONS: [&str; 8] = [
     "search?limit=100000",
     "search?limit=100000&q=paid",
@@ -69,10 +73,36 @@ fn lines(first: u64, count: u64) -> String {
     (first..first + count).map(|n| format!("{}\n", line(n))).collect()
 }
 
-fn statement(random: &mut Random) -> String {
+/// Draws a statement. `prelude` is empty, or defines a table that replaces `logs`.
+fn statement(random: &mut Random, prelude: &str) -> String {
     let table = *random.pick(&TABLES);
     let value = if table.contains("texts") { "e.texts" } else { *random.pick(&VALUES) };
-    format!("WITH t AS (SELECT {value} AS v FROM {table}) {}", random.pick(&USES))
+    format!("WITH {prelude} t AS (SELECT {value} AS v FROM {table}) {}", random.pick(&USES))
+}
+
+/// Runs random statements on one record until the load ends. Unlike those on all records, each
+/// must get a result or a refusal.
+fn ask_small_statements(client: &Client, mut random: Random, is_done: &AtomicBool) {
+    let mut results = 0;
+    let mut refusals = 0;
+    while !is_done.load(Ordering::Relaxed) || results + refusals < SMALL_STATEMENTS_MIN {
+        let asked = statement(&mut random, ONE_RECORD);
+        // Under load, a statement that needs much memory may time out. It is then retried.
+        let answer = loop {
+            let is_last_try = is_done.load(Ordering::Relaxed);
+            let answer = client.sql("sql?timeout=110s", &asked);
+            if answer.status != 504 || is_last_try {
+                break answer;
+            }
+        };
+        match answer.status {
+            200 => results += 1,
+            422 if answer.text().contains("--memory-limit") => refusals += 1,
+            status => panic!("{asked}: status {status}: {}", answer.text()),
+        }
+    }
+    say(&format!("small statements: {results} results, {refusals} refusals"));
+    assert!(3 * results >= refusals, "fewer than a quarter of the small statements have a result");
 }
 
 /// A tenant with its token.
@@ -135,7 +165,7 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
                 if statuses.lock().is_empty() { QUESTIONS[0] } else { *random.pick(&QUESTIONS) };
             let (kind, asked) = match client < SEARCHES {
                 true => ("search", question.to_owned()),
-                false => ("sql", statement(&mut random)),
+                false => ("sql", statement(&mut random, "")),
             };
             let answer = match kind {
                 "sql" => busy.sql("sql", &asked),
@@ -153,6 +183,8 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&is_done);
         (0..SEARCHES + STATEMENTS).for_each(|client| drop(scope.spawn(move || ask(client))));
+        let random = Random::of(number("SEED"), SEARCHES + STATEMENTS);
+        scope.spawn(|| ask_small_statements(&busy, random, &is_done));
         let end = Instant::now() + Duration::from_secs(number("DURATION"));
         while Instant::now() < end {
             assert_eq!(busy.send(sent.fetch_add(100, Ordering::Relaxed), 100), 200);

@@ -114,7 +114,9 @@ def production_steps(report: Report) -> list[Step]:
         for reason, tests in skipped.items():
             report.skipped[reason] = sorted({*tests, *report.skipped.get(reason, [])})
         arguments = []
-        if not skipped and os.environ.get("MINUTES") != "0":
+        if os.environ.get("MINUTES") != "0":
+            if skipped:
+                raise cargo.StepError(f"{'; '.join(skipped)}, or skip the run with MINUTES=0")
             program = os.environ.get("PROGRAM") or cargo.build_release()
             os.environ["PROGRAM"] = str(Path(program).resolve())
             arguments = ["--include-ignored", "--nocapture"]
