@@ -2,6 +2,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
+.PHONY: base bench-quick
 .PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
@@ -101,15 +102,38 @@ readme: tools build ## takes the screenshot and the terminal output of the READM
 # The flag $(2) with the variable $(1), unless that has the default of this file.
 flag_if_given = $(if $(filter file,$(origin $(1))),,$(2) $($(1)))
 
-bench: ## measures and writes the tables of docs/performance.md; with other RECORDS, SPANS or SEED it only prints; BASE=file names what is worse than in that program, PROGRAM=file is the new one
+# The environment of a build in PROFILE. The base has the same compiler as the new program.
+IS_DEV = $(filter dev,$(PROFILE))
+IN_PROFILE = $(if $(IS_DEV),$(DEV),$(if $(filter tuning,$(PROFILE)),$(DEV_COMMIT)))
+LAST_RELEASE = $(IN_PROFILE) CARGO="$(CARGO)" sh tests/bench/base.sh $(PROFILE)
+# Sets the shell's $$base to the file $(1), or else to the last release.
+find_base = base=$$($(if $(1),realpath "$(1)",$(LAST_RELEASE)))
+# With PROGRAM, the build of the tests is enough for the benchmark itself.
+CHECK_PROGRAMS = sh tests/bench/check-programs.sh "$(TARGET_DIR)/$(if $(PROGRAM)$(IS_DEV),debug,$(PROFILE))/needle" \
+	BASE="$(BASE)" PROGRAM="$(PROGRAM)"
+COMPARE = $(if $(PROGRAM)$(IS_DEV),$(DEV) $(CARGO) test --workspace,$(IN_PROFILE) $(CARGO) bench --profile $(PROFILE)) \
+	--locked --bench figures -- --seed $(SEED) --base "$$base" $(if $(PROGRAM),--program "$$(realpath "$(PROGRAM)")")
+
+ifeq ($(origin PROFILE),file)
+base bench-quick: PROFILE = dev
+endif
+base: ## builds the last release once, outside the checkout, and prints its path; PROFILE=dev
+	@$(LAST_RELEASE)
+
+bench-quick: ## names what costs more than in the last release, in 3 minutes; PROFILE=dev or tuning, BASE=file PROGRAM=file
+	@$(CHECK_PROGRAMS)
+	@$(call find_base,$(BASE)) && $(COMPARE) --quick
+
+bench: ## measures and writes the tables of docs/performance.md; with other RECORDS, SPANS or SEED it only prints; BASE=file names what is worse than in that program or in the last release (RELEASE=file), PROGRAM=file is the new one
 ifeq ($(BASE)$(PROGRAM),)
 	@$(CARGO) bench --bench figures -- --manual . --seed $(SEED) \
 		$(call flag_if_given,RECORDS,--records) $(call flag_if_given,SPANS,--spans)
 else
-	@sh tests/bench/check-programs.sh "$(BASE)" "$(PROGRAM)" "$(TARGET_DIR)/$(if $(PROGRAM),debug,release)/needle"
-	@$(if $(PROGRAM),$(DEV) $(CARGO) test --workspace --locked,$(CARGO) bench) --bench figures -- \
-		--records $(RECORDS) --spans $(SPANS) --seed $(SEED) --data "$(DATA)" \
-		--base "$$(realpath "$(BASE)")" $(if $(PROGRAM),--program "$$(realpath "$(PROGRAM)")")
+	$(if $(BASE),,$(error PROGRAM is only used in a comparison: add BASE=file))
+	@$(CHECK_PROGRAMS) RELEASE="$(RELEASE)"
+	$(if $(PROGRAM),$(if $(RELEASE)$(call flag_if_given,PROFILE),,$(error the last release needs the profile of PROGRAM: add PROFILE=dev, tuning or release)))
+	@$(call find_base,$(RELEASE)) && $(COMPARE) --base "$$(realpath "$(BASE)")" \
+		--records $(RECORDS) --spans $(SPANS) --data "$(DATA)"
 endif
 
 bench-causes: ## cost of `why` on known faults among 4.4 million records, and among TIMES=10 as many

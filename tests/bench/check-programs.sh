@@ -1,7 +1,7 @@
 #!/bin/sh
-# Checks the programs of `make bench BASE=file`, so that a wrong name fails before the build.
-# usage: check-programs.sh BASE PROGRAM BUILT
-# PROGRAM may be empty. BUILT is the program that the build of the benchmark writes.
+# Checks the programs of a comparison, so that a wrong name fails before the build.
+# usage: check-programs.sh BUILT NAME=FILE...
+# BUILT is the program that the build of the benchmark writes. A FILE may be empty.
 
 fail() {
     echo "make bench: $1" >&2
@@ -14,7 +14,13 @@ check() {
         fail "$1=$2 does not answer --version as needle does: name a built needle"
 }
 
-[ -n "$1" ] || fail "PROGRAM is only used in a comparison: add BASE=file"
-check BASE "$1"
-[ -z "$2" ] || check PROGRAM "$2"
-[ "$(realpath "$1")" != "$(realpath -m "$3")" ] || fail "the build replaces BASE=$1: name a copy of it"
+built=$(realpath -m "$1")
+shift
+for variable; do
+    name=${variable%%=*}
+    file=${variable#*=}
+    [ -n "$file" ] || continue
+    check "$name" "$file"
+    [ "$name" = PROGRAM ] || [ "$(realpath "$file")" != "$built" ] ||
+        fail "the build replaces $variable: name a copy of it"
+done

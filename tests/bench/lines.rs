@@ -8,13 +8,15 @@ use flate2::write::ZlibEncoder;
 use needle_test_support::text_lines::Form;
 
 use crate::baseline::timed;
-use crate::harness::{post, say};
+use crate::harness::say;
+use crate::load::agent;
 use crate::measurements::flush_and_merge;
 use crate::queries::{CheckedQuery, Expected, run_repeatedly};
 use crate::questions::{ABSENT_EXPRESSION, Question, absent_texts, absent_words_by_command};
 use crate::server_process::Program;
 use crate::table::{Table, microseconds_each};
 
+pub(crate) const TEXT: &str = "text/plain";
 const REQUEST_LINES: usize = 1_000;
 /// The most lines of one format in a run. More would not change their cost.
 pub(crate) const LINES_MAX: usize = 300_000;
@@ -24,7 +26,7 @@ pub(crate) const CPU: &str = "CPU a line";
 pub(crate) const SENT_BYTES: &str = "bytes sent a line";
 pub(crate) const DISK_BYTES: &str = "bytes on disk a line";
 pub(crate) const FULL_SCAN: &str = "a regular expression that the index cannot narrow";
-const SCAN: &str = "a regular expression over all lines";
+pub(crate) const SCAN: &str = "a regular expression over all lines";
 
 pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
     let mut table = Table::default();
@@ -52,7 +54,7 @@ pub(crate) fn add_ingest(
     let baseline_cpu =
         timed(|| baseline_bytes = bodies.iter().map(|it| compressed_bytes(it.as_bytes())).sum());
     let (before, (empty_bytes, _)) = (program.cpu(), program.disk_bytes());
-    send(&program, bodies).expect("the program accepts text lines");
+    send(&program, TEXT, bodies).expect("the program accepts text lines");
     flush_and_merge(&program);
     let cpu = program.cpu().since(&before);
     let bytes = program.disk_bytes().0.saturating_sub(empty_bytes);
@@ -79,13 +81,16 @@ pub(crate) fn in_requests(lines: &[String]) -> Vec<String> {
     lines.chunks(REQUEST_LINES).map(|lines| lines.join("\n")).collect()
 }
 
-/// Sends the requests, and stops at the first one that the program rejects.
-pub(crate) fn send(program: &Program, bodies: &[String]) -> Result<(), String> {
+/// Sends the requests on one connection, and stops at the first one that the program rejects.
+pub(crate) fn send(program: &Program, content_type: &str, bodies: &[String]) -> Result<(), String> {
     let url = format!("{}/api/v1/logs?service=s", program.api());
+    let agent = agent();
     for body in bodies {
-        let answer = post(&url, &[("content-type", "text/plain")], body.as_bytes());
-        if answer.status != 200 {
-            return Err(format!("text lines got status {}: {}", answer.status, answer.text()));
+        let sent = agent.post(&url).content_type(content_type).send(body);
+        let mut answer = sent.map_err(|error| format!("lines got no response: {error}"))?;
+        let text = answer.body_mut().read_to_string().unwrap_or_default();
+        if answer.status() != 200 {
+            return Err(format!("lines got status {}: {text}", answer.status()));
         }
     }
     Ok(())
@@ -105,7 +110,7 @@ fn words_of(form: Form) -> [&'static str; 2] {
     if Form::JSON.contains(&form) { ["saved", "locked"] } else { ["parcel", "basket"] }
 }
 
-fn scan(form: Form, bodies: &[String]) -> CheckedQuery {
+pub(crate) fn scan(form: Form, bodies: &[String]) -> CheckedQuery {
     let [word, _] = words_of(form);
     let lines = bodies.iter().flat_map(|body| body.lines());
     let matches = lines.filter(|line| line.contains(word)).count();

@@ -27,6 +27,7 @@ mod parsers;
 mod protocols;
 mod queries;
 mod questions;
+mod quick;
 mod real_logs;
 mod redaction;
 mod relations;
@@ -35,6 +36,7 @@ mod shards;
 mod table;
 mod tails;
 mod teams;
+mod totals;
 mod two_programs;
 
 use std::collections::BTreeSet;
@@ -71,9 +73,12 @@ struct Arguments {
     /// Write the figures into the manual of this checkout, if sizes and seed are the defaults.
     #[arg(long, conflicts_with = "base")]
     manual: Option<PathBuf>,
-    /// Compare with this earlier program, and name the figures that are worse.
+    /// Compare with this earlier program, and name the figures that are worse. Can be repeated.
     #[arg(long)]
-    base: Option<PathBuf>,
+    base: Vec<PathBuf>,
+    /// Compare only a few cases of a fixed, small size.
+    #[arg(long, requires = "base")]
+    quick: bool,
     /// The new program of that comparison [default: the one that Cargo built].
     #[arg(long, requires = "base")]
     program: Option<PathBuf>,
@@ -150,8 +155,12 @@ fn main() -> ExitCode {
     }
     let core = server_process::core();
     println!("{}\n", server_process::machine(core));
-    if let Some(base) = &arguments.base {
-        return compare(&arguments, base, core);
+    if !arguments.base.is_empty() {
+        let mut passes = true;
+        for base in BTreeSet::from_iter(&arguments.base) {
+            passes &= compare(&arguments, base, core);
+        }
+        return if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let wrong = match arguments.journey {
         _ if arguments.otlp => otlp(&arguments, core),
@@ -199,17 +208,23 @@ fn overview(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     wrong
 }
 
-fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> ExitCode {
+/// Prints the comparison with one base, and returns whether it passes.
+fn compare(arguments: &Arguments, base: &Path, core: Option<usize>) -> bool {
     let new = arguments.program.clone().unwrap_or_else(|| harness::program().into());
     let logs = arguments.records;
     let spans = arguments.spans();
-    println!("Base: {}. New: {}. {logs} logs and {spans} spans.\n", base.display(), new.display());
+    println!("Base: {}. New: {}.\n", base.display(), new.display());
     let files = pair::Pair { base: base.to_owned(), new };
     let (seed, stages, data) = (arguments.seed, comparison::STAGES, arguments.data.clone());
     let setup = two_programs::Setup { files, seed, logs, spans, stages, core, data };
-    let comparison = two_programs::compare(&setup);
-    print!("{comparison}");
-    if comparison.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let comparison = if arguments.quick {
+        two_programs::compare_on(&setup, &quick::datasets(seed))
+    } else {
+        println!("{logs} logs and {spans} spans.\n");
+        two_programs::compare(&setup)
+    };
+    println!("{comparison}");
+    comparison.passes()
 }
 
 fn journeys(arguments: &Arguments, spans: usize, core: Option<usize>) -> Vec<String> {

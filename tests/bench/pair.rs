@@ -31,6 +31,17 @@ impl<T> Pair<T> {
     }
 }
 
+impl<T: Sync> Pair<T> {
+    /// Calls `work` for both values at the same time.
+    pub(crate) fn at_once<U: Send>(&self, work: impl Fn(&T) -> U + Sync) -> Pair<U> {
+        std::thread::scope(|scope| {
+            let base = scope.spawn(|| work(&self.base));
+            let new = work(&self.new);
+            Pair { base: base.join().unwrap(), new }
+        })
+    }
+}
+
 impl<T> Pair<Result<T, String>> {
     /// Returns both values, or a failure. If both programs failed, it is that of the new one.
     pub(crate) fn both(self) -> Result<Pair<T>, Failure> {

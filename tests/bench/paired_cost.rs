@@ -27,6 +27,10 @@ pub(crate) fn measure(
     turn: usize,
 ) -> Result<Pair<f64>, Failure> {
     let cpu = match asked {
+        // One query cannot be divided into turns, so both programs answer it at the same time.
+        Asked::Once(queries) if queries.len() == 1 && !queries[0].is_command() => {
+            programs.at_once(|program| cpu_of(program, queries)).both()?
+        }
         Asked::Once(queries) => mean(programs, queries, turn)?,
         Asked::Repeatedly(query) => median(programs, query, turn)?,
     };
@@ -91,11 +95,12 @@ fn run(
     queries: &[CheckedQuery],
     turn: usize,
 ) -> Result<Pair<Duration>, Failure> {
-    let cpu = |program: &Program| {
-        let cost = run_queries(program, queries);
-        cost.wrong.map_or(Ok(cost.cpu * queries.len() as u32), Err)
-    };
-    programs.in_turn(turn, cpu).both()
+    programs.in_turn(turn, |program| cpu_of(program, queries)).both()
+}
+
+fn cpu_of(program: &Program, queries: &[CheckedQuery]) -> Result<Duration, String> {
+    let cost = run_queries(program, queries);
+    cost.wrong.map_or(Ok(cost.cpu * queries.len() as u32), Err)
 }
 
 fn dearer(cpu: Pair<Duration>) -> Duration {

@@ -49,8 +49,10 @@ pub(crate) enum Expected {
     InPatterns(usize),
     /// This number of selected records in a comparison.
     Selected(usize),
-    /// Any response that is complete.
-    Complete,
+    /// This number of rows.
+    Rows(usize),
+    /// A sum of the numbers at a path such as `services.logs`, within these limits.
+    Sum { path: &'static str, min: usize, max: usize },
     /// Any successful response.
     Answer,
 }
@@ -89,6 +91,11 @@ impl CheckedQuery {
         let method = Method::Command(arguments.into_iter().map(str::to_owned).collect());
         let expected = Expected::Records(records);
         CheckedQuery { path: String::new(), parameters: Vec::new(), method, expected }
+    }
+
+    /// Whether the query has all the time that it needs, so that its answer must be complete.
+    fn has_long_timeout(&self) -> bool {
+        self.parameters.iter().any(|(name, _)| *name == "timeout")
     }
 
     pub(crate) fn is_command(&self) -> bool {
@@ -140,11 +147,11 @@ impl CheckedQuery {
         }
     }
 
-    /// A query for which any complete answer will do, however long it takes.
-    pub(crate) fn of_route(route: &str, query: &str) -> CheckedQuery {
+    /// A query of a route of the API, which may take long.
+    pub(crate) fn of_route(route: &str, query: &str, expected: Expected) -> CheckedQuery {
         let parameters = vec![("q", query.to_owned()), ("timeout", "5m".to_owned())];
         let query = CheckedQuery::of_path(&format!("/api/v1/{route}"), parameters);
-        CheckedQuery { expected: Expected::Complete, ..query }
+        CheckedQuery { expected, ..query }
     }
 
     /// Any request that has to succeed.
@@ -293,8 +300,14 @@ impl CheckedQuery {
                 (status == 404 || (status == 200 && records() == Some(0))).then_some(())
             }
             _ if status != 200 => None,
+            _ if self.has_long_timeout() && !is_complete => None,
             Expected::Answer => Some(()),
-            Expected::Complete => is_complete.then_some(()),
+            Expected::Rows(expected) => {
+                (answer["rows"].as_array().map(Vec::len) == Some(expected)).then_some(())
+            }
+            Expected::Sum { path, min, max } => {
+                (min..=max).contains(&sum_at(&answer, path)).then_some(())
+            }
             Expected::NoMatch => (is_complete && records() == Some(0)).then_some(()),
             Expected::InRows(expected) => (in_rows(&answer) == expected as u64).then_some(()),
             Expected::InPatterns(expected) => (answer["records"] == expected).then_some(()),
@@ -314,6 +327,17 @@ impl CheckedQuery {
                 shown()
             )
         })
+    }
+}
+
+/// Adds up the numbers at a path. A list stands for all its items, unless an index follows.
+fn sum_at(value: &Value, path: &str) -> usize {
+    let (key, rest) = path.split_once('.').unwrap_or((path, ""));
+    match (value, key.parse::<usize>()) {
+        (Value::Array(_), Ok(index)) => sum_at(&value[index], rest),
+        (Value::Array(items), Err(_)) => items.iter().map(|item| sum_at(item, path)).sum(),
+        (Value::Object(_), _) => sum_at(&value[key], rest),
+        _ => value.as_u64().unwrap_or(0) as usize,
     }
 }
 

@@ -74,6 +74,23 @@ impl Sent<'_> {
         questions
     }
 
+    /// A few of the questions for logs in shards: lookups, searches and scans.
+    pub(crate) fn quick_questions(self) -> Vec<Question> {
+        let names = [
+            "by trace id, records",
+            "by request id, the stitched journey",
+            "common word, newest 100",
+            "no match: a word",
+            "no match: a regular expression",
+            "SQL: count by service over all",
+            "pipe: count by an attribute over all",
+        ];
+        let all = self.questions();
+        let named =
+            |name| all.iter().find(|it| it.name == name).expect("a listed question").clone();
+        names.map(named).into()
+    }
+
     fn ids(self) -> Vec<Question> {
         let journeys = &self.baseline.journeys;
         let has_both = |at: &usize| journeys[*at].traced > 0 && journeys[*at].requested > 0;

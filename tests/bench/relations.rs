@@ -66,7 +66,7 @@ fn send_bounces(program: &Program, ids: &[String]) {
 fn over_all(program: &Program, records: &str, table: &mut Table) {
     let graph = run_repeatedly(program, &CheckedQuery::graph());
     table.add_cost(&format!("service graph of {records}"), &graph, "");
-    let why = run_repeatedly(program, &CheckedQuery::of_route("why", ""));
+    let why = run_repeatedly(program, &CheckedQuery::of_route("why", "", Expected::Answer));
     let name = format!("the causes among {records}");
     add_multiple(table, &name, &why, (&graph, "service graphs"), "at most 2");
     for (name, query) in [

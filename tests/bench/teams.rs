@@ -115,7 +115,7 @@ pub(crate) fn measure(seed: u64, lines: usize, core: Option<usize>) -> Table {
         let own = lines::in_requests(&Vec::from_iter(teams.own().map(|line| line.text.clone())));
         let programs = [teams.bodies(), own].map(|bodies| {
             let program = Program::start("", core).expect("the program starts");
-            lines::send(&program, &bodies).expect("the program accepts JSON lines");
+            lines::send(&program, lines::TEXT, &bodies).expect("the program accepts JSON lines");
             flush_and_merge(&program);
             program
         });

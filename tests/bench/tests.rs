@@ -23,6 +23,7 @@ mod paired_cost;
 mod protocols;
 mod queries;
 mod questions;
+mod quick;
 mod real_logs;
 mod redaction;
 mod relations;
@@ -31,6 +32,7 @@ mod shards;
 mod table;
 mod tails;
 mod teams;
+mod totals;
 mod two_programs;
 
 use std::os::unix::fs::PermissionsExt;
@@ -107,6 +109,18 @@ fn text_lines_and_pages_can_be_measured_with_correct_results() {
 
 #[test]
 #[ignore = "needs soak"]
+fn a_complete_page_without_the_sent_records_is_wrong() {
+    let empty = server_process::Program::start("", None).unwrap();
+    let sent =
+        [Signal::Logs, Signal::Spans].map(|signal| Workload { signal, seed: 3, records: RECORDS });
+    for page in pages::all(&sent) {
+        let is_right = queries::run_queries(&empty, &[page.query]).wrong.is_none();
+        assert_eq!(is_right, page.name.contains("carried-by-nothing"), "{}", page.name);
+    }
+}
+
+#[test]
+#[ignore = "needs soak"]
 fn relations_can_be_measured_with_correct_results() {
     let records = needle_test_support::campaign::number("RECORDS").map_or(600, |it| it as usize);
     let table = relations::measure(3, records, records, None);
@@ -164,4 +178,7 @@ fn two_programs_are_compared_although_the_base_lacks_a_command() {
     for row in ["Logs, needle grep", "Spans, no match: an id", "Java lines, bytes on disk"] {
         assert!(report.contains(row), "{report}");
     }
+
+    let quick = two_programs::compare_on(&setup, &quick::datasets(3)).to_string();
+    assert!(quick.contains("Pages, why") && !quick.contains("wrong answer"), "{quick}");
 }

@@ -16,7 +16,7 @@ use crate::queries::{CheckedQuery, Expected, run_queries};
 use crate::questions::{Question, Sent};
 use crate::server_process::Program;
 use crate::teams::Teams;
-use crate::workload::{Signal, Workload};
+use crate::workload::{Batch, Signal, Workload};
 use crate::{lines, load, paired_cost, real_logs};
 
 const INGEST_CPU: &str = "ingest, CPU a record";
@@ -37,17 +37,23 @@ pub(crate) struct Setup {
 }
 
 /// The records of one folder, and the questions about them.
-struct Dataset {
-    name: String,
-    records: usize,
-    is_flushed: bool,
-    requests: Requests,
-    questions: Vec<Question>,
+pub(crate) struct Dataset {
+    pub(crate) name: String,
+    pub(crate) records: usize,
+    pub(crate) is_flushed: bool,
+    pub(crate) requests: Requests,
+    pub(crate) questions: Vec<Question>,
 }
 
-enum Requests {
+pub(crate) enum Requests {
+    /// Several clients send the records while they are generated.
     Otlp(Workload),
-    Lines(Vec<String>),
+    /// One client sends these, so the number of syncs does not depend on chance.
+    Batches(Vec<(Signal, Vec<Batch>)>),
+    Lines {
+        content_type: &'static str,
+        bodies: Vec<String>,
+    },
 }
 
 /// The cost of storing a dataset.
@@ -75,6 +81,15 @@ pub(crate) fn compare(setup: &Setup) -> Comparison {
     add(Dataset::of_bodies("100 teams", (setup.logs, teams.bodies()), teams.questions()));
     if let Some(lines) = setup.data.as_deref().and_then(real_logs::bodies) {
         add(Dataset::of_bodies("Train Ticket", lines, Vec::new()));
+    }
+    comparison
+}
+
+/// Compares the programs on these datasets, whatever sizes the setup has.
+pub(crate) fn compare_on(setup: &Setup, datasets: &[Dataset]) -> Comparison {
+    let mut comparison = Comparison::default();
+    for dataset in datasets {
+        comparison.add(setup.stages, |round| dataset.measure(setup, round));
     }
     comparison
 }
@@ -113,8 +128,8 @@ impl Dataset {
         (records, bodies): (usize, Vec<String>),
         questions: Vec<Question>,
     ) -> Dataset {
-        let (name, requests) = (name.to_owned(), Requests::Lines(bodies));
-        Dataset { name, records, is_flushed: true, questions, requests }
+        let requests = Requests::Lines { content_type: lines::TEXT, bodies };
+        Dataset { name: name.to_owned(), records, is_flushed: true, questions, requests }
     }
 
     /// Runs one round. If a program cannot start or store the records, that is the only sample.
@@ -130,7 +145,12 @@ impl Dataset {
         let start = |file: &PathBuf| Program::start_file(file, settings, setup.core);
         let programs = setup.files.in_turn(turn, start).both()?;
 
-        let ingest = programs.in_turn(turn, |program| self.ingest(program)).both()?;
+        // Programs that share a core at the same time meet the same changes in its speed. Two
+        // generators with their clients would overload the other core.
+        let ingest = match self.requests {
+            Requests::Otlp(_) => programs.in_turn(turn, |program| self.ingest(program)).both()?,
+            _ => programs.at_once(|program| self.ingest(program)).both()?,
+        };
         let mut samples = vec![
             self.sample(INGEST_CPU, "µs", Ok(ingest.map(|it| it.cpu_microseconds_each))),
             self.sample("peak memory, ingest", "MB", Ok(ingest.map(|it| it.memory_megabytes))),
@@ -161,7 +181,15 @@ impl Dataset {
         let before = program.cpu();
         match &self.requests {
             Requests::Otlp(workload) => _ = load::send(program, workload),
-            Requests::Lines(bodies) => lines::send(program, bodies)?,
+            Requests::Batches(signals) => {
+                for (signal, batches) in signals {
+                    let sender = load::Sender::of(program, *signal);
+                    for batch in batches {
+                        sender.send(&batch.body);
+                    }
+                }
+            }
+            Requests::Lines { content_type, bodies } => lines::send(program, content_type, bodies)?,
         }
         if self.is_flushed {
             flush_and_merge(program);
