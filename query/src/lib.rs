@@ -28,7 +28,6 @@ pub use engine::{
     serve_statement,
 };
 pub use error::QueryError;
-pub use language::ids::{is_certain_id, without_punctuation};
 pub use language::{
     AttributeScope, ExemplarTargets, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries,
     SampleTimes, SpanAttribute, TempoExemplar, TempoSeries, TraceQl, attribute_condition,
@@ -36,10 +35,11 @@ pub use language::{
 pub use language::{
     Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
 };
-pub use language::{TimeSeries, describe, describe_with};
+pub use language::{ResultTable, TimeSeries, describe, describe_with};
 pub use needle_sql::StatementProgram;
 pub use needle_sql::steps::{SERVICE_LABEL, convert, fits, label_name};
 pub use needle_storage::predicate::RecordFilter;
+pub use needle_storage::predicate::pasted_ids::{is_certain_id, without_punctuation};
 pub use needle_storage::{
     DocumentKey, DocumentKind, FolderMetadata, MemoryMetadata, MetadataError, MetadataStore,
     Retention, StoredSize, model,

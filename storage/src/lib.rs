@@ -44,7 +44,7 @@ pub use metadata::{
     MetadataError, MetadataStore,
 };
 pub use model::field_stats::FieldCounts;
-pub use read::record_place::RecordPlace;
+pub use model::record_place::RecordPlace;
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
     DerivedRowVisitor, ExcludedRecords, FieldComparison, FieldProfile, FoundRecords,

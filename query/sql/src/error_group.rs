@@ -6,8 +6,7 @@
 
 use std::sync::LazyLock;
 
-use needle_storage::model::MESSAGE_KEY;
-use needle_storage::model::conventions::{EXCEPTION_MESSAGE, EXCEPTION_TYPE, STACK_TRACE};
+use needle_storage::model::conventions::error_fields;
 use needle_storage::{operation_of, readable, template_of, unwrapped, without_head};
 use regex::Regex;
 
@@ -43,14 +42,7 @@ pub struct ErrorText<'a> {
 impl<'a> ErrorText<'a> {
     /// The fields of each part. The first with a value counts.
     pub fn fields() -> [Vec<&'static str>; 6] {
-        [
-            EXCEPTION_TYPE.keys().collect(),
-            STACK_TRACE.keys().collect(),
-            vec![MESSAGE_KEY, "body", "status_message"],
-            EXCEPTION_MESSAGE.keys().collect(),
-            vec!["span.name"],
-            vec!["status_code"],
-        ]
+        error_fields()
     }
 
     /// The parts from the values of [`ErrorText::fields`].

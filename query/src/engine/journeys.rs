@@ -20,7 +20,6 @@ use crate::journey::background::{self, KindFilter};
 use crate::journey::cache::{CacheKey, CachedJourney};
 use crate::journey::{JourneyOutline, JourneyPage};
 use crate::journey::{first_error, list, neighbor_clocks, slowest};
-use crate::language::ids;
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
 use crate::response::{
@@ -30,6 +29,7 @@ use crate::rollups::reader::Reader;
 use crate::search;
 use crate::services::requests::served_by_spans;
 use crate::stitch::StitchOptions;
+use needle_storage::predicate::pasted_ids;
 
 impl QueryEngine {
     /// A page of the journey of an id, or `None` if no record carries the id.
@@ -201,7 +201,7 @@ fn stitch_again(
         Ok((outline, same)) if same == name => return Ok(Some((outline, name))),
         Ok((outline, _)) => outline.failures,
         Err(_) => {
-            let terms = ids::test_of(IdKind::Any, &request.id).map(|test| test.terms());
+            let terms = pasted_ids::test_of(IdKind::Any, &request.id).map(|test| test.terms());
             let present = context.snapshot.next_record_id();
             let (records, coverage) =
                 context.snapshot.count_with(&terms.unwrap_or_default(), present);

@@ -8,7 +8,7 @@ use needle_storage::Snapshot;
 use needle_storage::model::Tenant;
 use parking_lot::Mutex;
 
-use crate::journey::JourneyOutline;
+use crate::journey::{JourneyOutline, is_intact_in};
 use crate::response::cursor::JourneySnapshot;
 use crate::response::{CompletenessState, JourneyRequest};
 
@@ -57,7 +57,7 @@ impl CachedJourney {
     fn is_intact(&self, present: &Snapshot) -> bool {
         self.snapshot.is_same(present)
             || (self.snapshot.filter() == present.filter()
-                && self.outline.is_intact_in(present, self.name.until))
+                && is_intact_in(&self.outline, present, self.name.until))
     }
 }
 

@@ -13,41 +13,22 @@ pub(crate) mod records;
 pub(crate) mod slowest;
 mod title;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
-use std::hash::Hasher as _;
+use std::collections::HashSet;
 use std::ops::Range;
-use std::sync::Arc;
 
-use needle_storage::model::{CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
+use needle_storage::model::{CanonicalId, IdTerm, RecordId};
 use needle_storage::{
-    Coverage, ExcludedRecords, FoundRecords, HeaderProjection, ReadError, RecordPlace, Search,
-    Snapshot,
+    Coverage, ExcludedRecords, FoundRecords, HeaderProjection, ReadError, Search, Snapshot,
 };
-use twox_hash::XxHash3_64;
 
 use crate::error::QueryError;
 use crate::limits::{PAGE_LOGS_MAX, PAGE_NODES_DEFAULT};
 use crate::response::cursor::{self, CursorTree, JourneySnapshot, NodePosition};
-use crate::response::{CompletenessState, Journey, JourneyRequest, NodeLog};
-use crate::stitch::{
-    CollectedRecords, LOG_KEYS, LogBodies, LogHeader, NodeRecords, RecordVisitor, SPAN_KEYS,
-    SpanBody, StitchOptions, StitchedJourney, collect_records, explain_failure, stitch,
+use crate::response::{CompletenessState, Journey, JourneyRequest};
+pub(crate) use crate::stitch::{
+    JourneyOutline, JourneyReader, outline, read_collected, read_copies,
 };
-
-/// What journeys are read from.
-pub(crate) trait JourneyReader {
-    /// Gives every record that carries one of the terms and is not known; of more than `whole_max`
-    /// some as outlines.
-    fn by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        whole_max: usize,
-        take: &mut RecordVisitor<'_>,
-    ) -> Result<Coverage, ReadError>;
-    /// The whole records at some places.
-    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError>;
-}
+use crate::stitch::{LOG_KEYS, NodeRecords, RecordVisitor, SPAN_KEYS, filled};
 
 /// What a search for journeys reads from.
 pub(crate) trait SearchReader: JourneyReader {
@@ -72,34 +53,6 @@ pub(crate) fn projection(whole_max: usize) -> HeaderProjection<'static> {
     HeaderProjection { log_attributes: &LOG_KEYS, span_attributes: &SPAN_KEYS, whole_max }
 }
 
-/// A stitched journey, and what its records say as far as that is known.
-pub(crate) struct JourneyOutline {
-    /// Its nodes have no logs yet, and no spans that were not read.
-    pub(crate) journey: Journey,
-    /// The records of each node.
-    records: Vec<NodeRecords>,
-    log_bodies: LogBodies,
-    /// What was searched for, how many records were found, and what could not be read.
-    terms: Vec<IdTerm>,
-    records_found: u64,
-    pub(crate) failures: Vec<String>,
-    /// Limits that were reached, in words.
-    pub(crate) cut: Vec<String>,
-}
-
-/// The journey of an id, stitched from the outlines of its records. `None` when nothing carries the
-/// id.
-pub(crate) fn outline(
-    read: &impl JourneyReader,
-    id: &str,
-    options: StitchOptions,
-    whole_max: usize,
-) -> Result<Option<JourneyOutline>, ReadError> {
-    let mut collected = read_collected(read, id, whole_max)?;
-    let stitched = stitch(id, &mut collected, options, Arc::default());
-    Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
-}
-
 /// The ids that identify a journey. Hubs do not, because they belong to many journeys.
 pub(crate) fn ids_of(journey: &Journey) -> Vec<CanonicalId> {
     let hubs: HashSet<CanonicalId> =
@@ -116,113 +69,12 @@ pub(crate) fn ids_of(journey: &Journey) -> Vec<CanonicalId> {
     ids
 }
 
-/// The outlines of all records that an id leads to.
-pub(crate) fn read_collected(
-    read: &impl JourneyReader,
-    id: &str,
-    whole_max: usize,
-) -> Result<CollectedRecords, ReadError> {
-    let mut collected =
-        collect_records(id, |terms, known, take| read.by_ids(terms, known, whole_max, take))?;
-    read_copies(read, &mut collected)?;
-    Ok(collected)
-}
-
-impl JourneyOutline {
-    /// Of lines that were stitched, and what is known of their records as a whole.
-    pub(crate) fn of(
-        StitchedJourney { journey, records, .. }: StitchedJourney,
-        CollectedRecords { log_bodies, terms, records_found, failures, cut, .. }: CollectedRecords,
-    ) -> JourneyOutline {
-        JourneyOutline { journey, records, log_bodies, terms, records_found, failures, cut }
-    }
-
-    /// Whether a later snapshot has the same records of this journey before `until`. No record is
-    /// added there, so their number tells: it falls with each deletion and expiry, whichever node
-    /// did that and whether or not a tombstone is left.
-    pub(crate) fn is_intact_in(&self, snapshot: &Snapshot, until: RecordId) -> bool {
-        let (records, coverage) = snapshot.count_with(&self.terms, until);
-        records == self.records_found && coverage.failures == self.failures
-    }
-
-    /// A hash of the tree and of the records on its nodes, the same on every machine.
-    pub(crate) fn digest(&self) -> u64 {
-        let mut hasher = XxHash3_64::new();
-        for (node, records) in self.journey.nodes.iter().zip(&self.records) {
-            let span = records.span_of(node);
-            let sizes = [node.node_id.len(), node.depth, records.logs.len()].map(|it| it as u64);
-            let own = [node.start.0, span.map_or(u64::MAX, |record_id| record_id.0)];
-            let logs = records.logs.iter().map(|log| log.record_id.0);
-            for number in sizes.into_iter().chain(own).chain(logs) {
-                hasher.write(&number.to_le_bytes());
-            }
-            hasher.write(node.node_id.as_bytes());
-        }
-        hasher.finish()
-    }
-
-    /// All of it on one page, without a copy.
-    pub(crate) fn into_page(self, read: &impl JourneyReader) -> Result<Journey, ReadError> {
-        let JourneyOutline { journey, records, mut log_bodies, .. } = self;
-        filled(read, journey, records, |record_id| log_bodies.remove(&record_id))
-    }
-}
-
-/// Reads the whole of spans that share an id: whether they are copies is told by all that they say.
-pub(crate) fn read_copies(
-    read: &impl JourneyReader,
-    collected: &mut CollectedRecords,
-) -> Result<(), ReadError> {
-    let mut by_id: HashMap<(Option<TraceId>, SpanId), usize, ahash::RandomState> =
-        HashMap::default();
-    let mut copies: BTreeSet<usize> = BTreeSet::new();
-    for (index, span) in collected.spans.iter().enumerate() {
-        if let Some(span_id) = span.span_id {
-            let first = *by_id.entry((span.trace_id, span_id)).or_insert(index);
-            copies.extend([first, index].into_iter().filter(|_| first != index));
-        }
-    }
-    let outlines = copies.iter().filter_map(|index| match collected.spans[*index].body {
-        SpanBody::OnDisk(place) => Some(place),
-        SpanBody::Loaded(_) => None,
-    });
-    let mut found = LoadedRecords::read(read, outlines)?;
-    for index in copies {
-        let span = &mut collected.spans[index];
-        if let Some(Record::Span(whole)) = found.records.remove(&span.record_id) {
-            span.body = SpanBody::Loaded(whole);
-        }
-    }
-    for failure in found.coverage.failures {
-        if !collected.failures.contains(&failure) {
-            collected.failures.push(failure);
-        }
-    }
-    Ok(())
-}
-
-/// Whole records, by their numbers.
-struct LoadedRecords {
-    records: HashMap<RecordId, Record, ahash::RandomState>,
-    coverage: Coverage,
-}
-
-impl LoadedRecords {
-    fn read(
-        read: &impl JourneyReader,
-        places: impl Iterator<Item = RecordPlace>,
-    ) -> Result<LoadedRecords, ReadError> {
-        let wanted: Vec<RecordPlace> = places.collect();
-        let (records, coverage) =
-            if wanted.is_empty() { Default::default() } else { read.records_at(&wanted)? };
-        Ok(LoadedRecords {
-            records: records
-                .into_iter()
-                .map(|record| (record.common().record_id, record))
-                .collect(),
-            coverage,
-        })
-    }
+/// Whether a later snapshot has the same records of a journey before `until`. No record is
+/// added there, so their number tells: it falls with each deletion and expiry, whichever node
+/// did that and whether or not a tombstone is left.
+pub(crate) fn is_intact_in(outline: &JourneyOutline, snapshot: &Snapshot, until: RecordId) -> bool {
+    let (records, coverage) = snapshot.count_with(&outline.terms, until);
+    records == outline.records_found && coverage.failures == outline.failures
 }
 
 /// Which part of a journey is requested.
@@ -319,56 +171,12 @@ impl JourneyPage {
     }
 }
 
-/// Puts the whole records of a page into its nodes.
-fn filled(
-    read: &impl JourneyReader,
-    mut journey: Journey,
-    records: Vec<NodeRecords>,
-    mut text: impl FnMut(RecordId) -> Option<Log>,
-) -> Result<Journey, ReadError> {
-    let logs = records.iter().flat_map(|records| &records.logs);
-    let spans = records.iter().filter_map(|records| records.span_at.map(|(_, place)| place));
-    let mut found = LoadedRecords::read(read, spans.chain(logs.filter_map(|log| log.place)))?;
-    let mut missing = 0;
-    for (node, NodeRecords { span_at, logs, .. }) in journey.nodes.iter_mut().zip(records) {
-        if let Some((record_id, _)) = span_at {
-            match found.records.remove(&record_id) {
-                Some(Record::Span(span)) => node.span = Some(span),
-                _ => missing += 1,
-            }
-        }
-        let whole = |log: &LogHeader| {
-            let record = text(log.record_id).map(Record::Log);
-            let record = record.or_else(|| found.records.remove(&log.record_id))?;
-            Some(NodeLog { record, inferred: log.placement.inference() })
-        };
-        node.logs = logs.iter().filter_map(whole).collect();
-        missing += logs.len() - node.logs.len();
-        explain_failure(node);
-    }
-    if missing > 0 {
-        let failures = found.coverage.failures.join("; ");
-        journey
-            .head
-            .completeness
-            .reasons
-            .push(format!("what {missing} records of this page say could not be read: {failures}"));
-        journey.head.completeness.state = CompletenessState::Partial;
-    }
-    Ok(journey)
-}
-
-#[cfg(test)]
-impl JourneyOutline {
-    /// All of it on one page.
-    pub(crate) fn whole(self, read: &impl JourneyReader) -> Journey {
-        self.into_page(read).expect("memory does not fail")
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use needle_storage::model::UnixNanos;
+    use std::sync::Arc;
+
+    use needle_storage::RecordPlace;
+    use needle_storage::model::{Record, UnixNanos};
 
     use super::*;
     use crate::stitch::tests::builder::{Shop, checkout, options, trace};

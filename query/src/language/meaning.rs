@@ -2,7 +2,7 @@
 
 use needle_storage::model::{CanonicalId, ORIGINAL_KEY, Signal, SpanId};
 use needle_storage::predicate::{
-    Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
+    Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, pasted_ids,
 };
 
 use super::error::{LanguageError, nearest, shown, suggestion};
@@ -136,7 +136,7 @@ fn may_be_attribute(target: &Target, name: &str, operand: &Operand) -> bool {
 }
 
 fn is_whole_id(text: &str) -> bool {
-    let test = crate::language::ids::test_of(IdKind::Trace, text);
+    let test = pasted_ids::test_of(IdKind::Trace, text);
     let is_wide = test.is_some_and(|test| matches!(test.ids.first(), Some(CanonicalId::Wide(_))));
     is_wide || SpanId::from_hex(text).is_some()
 }
@@ -212,7 +212,7 @@ fn id(kind: IdKind, name: &str, operand: &Operand) -> Result<Option<Predicate>, 
             format!("{name} needs a whole id, not a pattern"),
         ));
     }
-    let Some(test) = crate::language::ids::test_of(kind, text) else {
+    let Some(test) = pasted_ids::test_of(kind, text) else {
         if may_be_other && kind == IdKind::Span {
             return Ok(None);
         }

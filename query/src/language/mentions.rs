@@ -4,8 +4,8 @@ use needle_storage::predicate::{IdKind, IdTest};
 
 use super::fields::{self, Target};
 use super::habits::{self, Kind};
-use super::ids;
 use super::token::{Operator, SearchText};
+use needle_storage::predicate::pasted_ids;
 
 /// A text in a query that is an id, or that is one if records carry it.
 #[derive(Clone, Debug)]
@@ -71,23 +71,24 @@ fn of_text(text: &SearchText, is_negated: bool) -> Vec<Mention> {
         SearchText::Quoted(text) => (text, false),
         _ => return Vec::new(),
     };
-    let word = ids::without_punctuation(written);
-    if ids::is_certain_id(word) {
+    let word = pasted_ids::without_punctuation(written);
+    if pasted_ids::is_certain_id(word) {
         return Vec::from_iter(certain(IdKind::Any, word, is_negated));
     }
     let parts = word.split(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_'));
-    let within = parts.filter(|part| ids::is_certain_id(part));
-    let whole = ids::test_of_word(word).filter(|_| is_bare).map(|test| Mention {
+    let within = parts.filter(|part| pasted_ids::is_certain_id(part));
+    let whole = pasted_ids::test_of_word(word).filter(|_| is_bare).map(|test| Mention {
         id: word.to_owned(),
         test,
         is_certain: false,
         is_negated,
-        is_plain_word: !ids::looks_like_id(word),
+        is_plain_word: !pasted_ids::looks_like_id(word),
     });
     within.filter_map(|part| certain(IdKind::Any, part, is_negated)).chain(whole).collect()
 }
 
 fn certain(kind: IdKind, text: &str, is_negated: bool) -> Option<Mention> {
-    let (test, id) = (ids::test_of(kind, text)?, ids::without_header(text).to_owned());
+    let (test, id) =
+        (pasted_ids::test_of(kind, text)?, pasted_ids::without_header(text).to_owned());
     Some(Mention { id, test, is_certain: true, is_negated, is_plain_word: false })
 }

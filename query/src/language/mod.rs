@@ -7,7 +7,6 @@ mod error;
 mod fields;
 mod foreign;
 mod habits;
-pub(crate) mod ids;
 mod letter_variants;
 mod lexer;
 mod logql;
@@ -19,6 +18,7 @@ mod origin;
 mod parser;
 mod progress;
 mod query;
+mod result_table;
 mod rows;
 mod steps;
 mod token;
@@ -51,6 +51,7 @@ pub(crate) use meaning::background_calls;
 pub(crate) use mentions::{Mention, mentions};
 pub use query::Query;
 pub(crate) use query::in_query;
+pub use result_table::{Cell, ResultTable};
 pub use traceql::{
     AttributeScope, ExemplarTargets, SpanAttribute, TempoExemplar, TempoSeries, TraceQl,
 };

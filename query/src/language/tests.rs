@@ -146,29 +146,6 @@ fn errors_in_a_pipe_have_a_position_and_a_solution() {
 }
 
 #[test]
-fn a_pipe_has_column_names() {
-    let store = crate::tests::test_store::TestStore::of(&[]);
-    let columns = |query: &str| {
-        let request = crate::AggregateRequest {
-            query: super::Query::parse(query).unwrap(),
-            ..Default::default()
-        };
-        let table = store.runtime.block_on(store.engine().aggregate(&Default::default(), request));
-        table.unwrap().columns.into_iter().map(|column| column.name).collect::<Vec<_>>()
-    };
-    assert_eq!(columns("a | count()"), ["count"]);
-    assert_eq!(
-        columns("| P95(duration), count() BY service EVERY 1m"),
-        ["time", "service", "p95(duration)", "count"]
-    );
-    assert_eq!(columns("| top 3 \"my key\""), ["my key", "count"]);
-    assert_eq!(
-        columns("a|count() every 1m by level|sort -count(),level|limit 1_000"),
-        ["time", "level", "count"]
-    );
-}
-
-#[test]
 fn deep_and_long_queries_are_rejected() {
     let deep = |depth: usize| format!("{}a{}", "(".repeat(depth), ")".repeat(depth));
     assert!(parse(&deep(64)).is_ok());

@@ -8,10 +8,10 @@ use regex::{Regex, RegexBuilder};
 
 use super::error::{LanguageError, nearest, shown, suggestion};
 use super::fields::{self, KINDS, STATUSES, Target};
-use super::ids;
 use super::letter_variants::in_both_spellings;
 use super::token::{Operator, SearchText};
 use crate::limits::REGEX_BYTES_MAX;
+use needle_storage::predicate::pasted_ids;
 
 pub(crate) const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "fatal"];
 
@@ -448,8 +448,8 @@ pub(super) fn bare_predicate(
     if stars.is_empty() {
         let Some(test) = phrase(lowercase_words(text)) else { return Ok(None) };
         let words = in_both_spellings(Predicate::Text(test));
-        let id = ids::looks_like_id(text)
-            .then(|| ids::test_of(IdKind::Any, ids::without_punctuation(text)));
+        let id = pasted_ids::looks_like_id(text)
+            .then(|| pasted_ids::test_of(IdKind::Any, pasted_ids::without_punctuation(text)));
         return Ok(Some(match id.flatten() {
             Some(id) => Predicate::Or(vec![Predicate::Id(id), words]),
             None => words,

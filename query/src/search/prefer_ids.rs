@@ -4,7 +4,7 @@
 //! (`request:X`). The id index names the few shards that hold an id, but an attribute can be in any
 //! shard. So an attribute is only searched for when no record carries the id.
 
-use needle_storage::predicate::{Comparison, Field, FieldTest, IdTest, Predicate};
+use needle_storage::predicate::{Comparison, Field, FieldTest, IdTest, Predicate, pasted_ids};
 use needle_storage::{ReadError, Search, Snapshot};
 
 /// Narrows every `id:X` in `predicate` for a query over `snapshot`. The time range of the query
@@ -65,7 +65,7 @@ fn id_or_attribute<'a>(one: &'a Predicate, other: &Predicate) -> Option<&'a IdTe
     let Predicate::Id(test) = one else { return None };
     let Predicate::Field { field: Field::Anywhere(_), test: value } = other else { return None };
     let FieldTest::Compare(Comparison::Equal, literal) = value else { return None };
-    (crate::language::ids::test_of(test.kind, &literal.text).as_ref() == Some(test)).then_some(test)
+    (pasted_ids::test_of(test.kind, &literal.text).as_ref() == Some(test)).then_some(test)
 }
 
 #[cfg(test)]
@@ -73,8 +73,8 @@ mod tests {
     use needle_storage::model::Value;
 
     use super::*;
-    use crate::language::parse;
     use crate::response::CompletenessState;
+    use crate::tests::parse;
     use crate::tests::test_store::{Row, TestStore};
 
     fn row(request: Option<&'static str>, id: Option<&str>) -> Row {

@@ -225,7 +225,7 @@ fn about_nothing(leaf: &Predicate) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::language::parse;
+    use crate::tests::parse;
 
     fn warnings(query: &str, is_empty: bool) -> Vec<String> {
         let key = |name: &str| (name.to_owned(), BTreeMap::from([('s', 1)]));

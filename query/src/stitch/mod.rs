@@ -58,12 +58,13 @@
 //!   are read, or on the order of a hash table. Pages from different nodes rely on that.
 //! - Nothing recurses, so a chain of 10,000 spans needs no deep stack.
 //! - Modules use only modules above them in this list: `collect`, `tree`, `matching`, `infer`,
-//!   `report`.
+//!   `report`, `outline`.
 
 mod collect;
 pub(crate) mod duplicate_statements;
 mod infer;
 mod matching;
+mod outline;
 pub(crate) mod peer_names;
 mod report;
 mod tree;
@@ -83,6 +84,9 @@ pub(crate) use collect::{
 };
 pub(crate) use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub(crate) use infer::clock_observations::OffsetObservation;
+pub(crate) use outline::{
+    JourneyOutline, JourneyReader, filled, outline, read_collected, read_copies,
+};
 pub(crate) use report::{NodeRecords, explain_failure, is_arriving};
 
 use crate::response::{Hub, Journey, JourneyHead};

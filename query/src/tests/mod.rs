@@ -6,3 +6,12 @@ pub(crate) mod name_tests;
 pub(crate) mod test_requests;
 pub(crate) mod test_shop;
 pub(crate) mod test_store;
+
+use needle_storage::predicate::Predicate;
+
+use crate::language::{LanguageError, Query};
+
+/// Parses the filter of a query.
+pub(crate) fn parse(query: &str) -> Result<Predicate, LanguageError> {
+    Ok(Query::read(query)?.filter)
+}

@@ -314,3 +314,26 @@ fn the_spellings_of_an_id_are_one_value() {
         assert_eq!(rows(&store, &unpaid), [["order-7", "1"]]);
     }
 }
+
+#[test]
+fn a_pipe_has_column_names() {
+    let store = crate::tests::test_store::TestStore::of(&[]);
+    let columns = |query: &str| {
+        let request = crate::AggregateRequest {
+            query: crate::Query::parse(query).unwrap(),
+            ..Default::default()
+        };
+        let table = store.runtime.block_on(store.engine().aggregate(&Default::default(), request));
+        table.unwrap().columns.into_iter().map(|column| column.name).collect::<Vec<_>>()
+    };
+    assert_eq!(columns("a | count()"), ["count"]);
+    assert_eq!(
+        columns("| P95(duration), count() BY service EVERY 1m"),
+        ["time", "service", "p95(duration)", "count"]
+    );
+    assert_eq!(columns("| top 3 \"my key\""), ["my key", "count"]);
+    assert_eq!(
+        columns("a|count() every 1m by level|sort -count(),level|limit 1_000"),
+        ["time", "level", "count"]
+    );
+}

@@ -83,13 +83,6 @@ impl Limits {
 /// Gives the number of a new run. With none, the index counts by itself.
 pub(crate) type NextRun<'a> = &'a dyn Fn() -> Result<Option<u64>, String>;
 
-impl IdHash {
-    /// The part of it that a run keeps.
-    fn key(self, key_bits: u32) -> u64 {
-        self.0 >> (u64::BITS - key_bits)
-    }
-}
-
 /// The number of a flush: rising, never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct FlushId(pub(crate) u64);

@@ -11,6 +11,7 @@
 //!
 //! Most lines of a source have the same form, so the column is a few codes of a dictionary.
 
+pub mod labels;
 mod parsers;
 #[cfg(test)]
 mod tests;

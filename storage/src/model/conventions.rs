@@ -413,3 +413,16 @@ pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
     &["scope.name", "otel.scope.name", "otel.library.name"],
     &["scope.version", "otel.scope.version", "otel.library.version"],
 ];
+
+/// Lists the fields for each part of an error: type, stack trace, message, reason, operation and
+/// status code. The first with a value counts.
+pub fn error_fields() -> [Vec<&'static str>; 6] {
+    [
+        EXCEPTION_TYPE.keys().collect(),
+        STACK_TRACE.keys().collect(),
+        vec![super::MESSAGE_KEY, "body", "status_message"],
+        EXCEPTION_MESSAGE.keys().collect(),
+        vec!["span.name"],
+        vec!["status_code"],
+    ]
+}

@@ -282,6 +282,11 @@ impl IdTerm {
 pub(crate) struct IdHash(pub(crate) u64);
 
 impl IdHash {
+    /// The part of it that a run of the id index keeps.
+    pub(crate) fn key(self, key_bits: u32) -> u64 {
+        self.0 >> (u64::BITS - key_bits)
+    }
+
     /// The hash of an id's bytes: XXH3, which is specified and does not change.
     fn of(bytes: &[u8]) -> IdHash {
         IdHash(twox_hash::XxHash3_64::oneshot(bytes))

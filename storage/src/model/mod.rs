@@ -3,6 +3,8 @@
 mod builders;
 mod column_specs;
 pub mod conventions;
+mod coverage;
+mod excluded_records;
 pub(crate) mod field_stats;
 pub(crate) mod id_terms;
 mod ids;
@@ -12,11 +14,13 @@ mod number_column;
 mod record;
 mod record_batches;
 mod record_fields;
+pub(crate) mod record_place;
 mod scalar;
 mod schema;
 mod scripts;
 mod set_field;
 mod severity;
+pub mod templates;
 mod time;
 mod tokenizer;
 mod value;
@@ -32,6 +36,9 @@ pub(crate) use column_specs::{
     EXCEPTION_PREFIX, attribute_column, attribute_key, dictionary_type, is_text_attribute,
     time_type,
 };
+pub(crate) use coverage::SHARD_FAILURE;
+pub use coverage::{Coverage, CoveredTime, ReadError};
+pub use excluded_records::ExcludedRecords;
 pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
 pub(crate) use ids::{IdField, IdHash};
 pub(crate) use letter_variants::has_letter_variants;

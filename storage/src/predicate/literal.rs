@@ -152,6 +152,20 @@ pub fn time(text: &str) -> Option<UnixNanos> {
     Some(UnixNanos(u64::try_from(nanos.max(0)).unwrap_or(u64::MAX)))
 }
 
+/// The bytes of `512`, `1.5 kB` (1,500) or `2MiB`, by the prefixes of IEC 80000-13 in any case.
+pub fn byte_count(text: &str) -> Option<Scalar<'static>> {
+    let text = text.trim().to_ascii_lowercase();
+    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
+    let unit = &text[digits.len()..];
+    let unit = unit.strip_suffix("bytes").or_else(|| unit.strip_suffix('b')).unwrap_or(unit);
+    let (prefix, base) =
+        unit.strip_suffix('i').map_or((unit, 1_000_f64), |prefix| (prefix, 1_024.0));
+    let power =
+        (0..).zip(["", "k", "m", "g", "t", "p", "e"]).find(|(_, known)| *known == prefix)?.0;
+    let bytes = number(digits.trim_end())? * base.powi(power);
+    bytes.is_finite().then(|| Scalar::Number(Number::Double(bytes.round()).narrowed()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,6 @@
 //! Answers queries from memory and shards.
 
 mod derived_cache;
-pub(crate) mod record_place;
 pub(crate) mod shard_cache;
 pub(crate) mod snapshot;
 pub(crate) mod table;

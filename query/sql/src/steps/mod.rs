@@ -8,10 +8,8 @@ mod pipeline;
 mod tree;
 
 use self::compile::Planner;
+pub use self::compute::parsed_labels;
 pub(crate) use self::compute::{FoldFunction, OperationFunction};
-pub use self::compute::{
-    Labels, SERVICE_LABEL, convert, fits, label_name, labels_of, parsed_labels, stream_labels,
-};
 pub use self::covered::covered_time;
 pub use self::journeys::*;
 pub use self::pipeline::*;
@@ -19,6 +17,10 @@ pub use self::tree::*;
 use crate::error::SqlError;
 use crate::limits::STEPS_STACK_BYTES;
 use crate::rows::Rows;
+pub use needle_storage::line_forms::label_name;
+pub use needle_storage::line_forms::labels::{
+    Labels, SERVICE_LABEL, convert, fits, labels_of, stream_labels,
+};
 
 impl Pipeline<'_> {
     /// The result of steps that end in a table, and notes on it.

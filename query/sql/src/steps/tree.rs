@@ -223,7 +223,7 @@ pub enum Function {
     Bytes,
     /// The network of an address, with a prefix of so many bits.
     Subnet,
-    /// The group of an error, from the values of [`ErrorText::fields`](crate::ErrorText::fields).
+    /// The group of an error, from the values of `conventions::error_fields`.
     ErrorGroup,
     /// The field with this name in a column of [`Step::Parse`].
     Member(String),
@@ -247,6 +247,23 @@ pub enum Function {
     FirstWithin(Within, ColumnPredicate),
     /// The function of Loki's templates that the first argument names; null if it fails.
     TemplateCall,
+}
+
+impl Function {
+    /// Whether it computes with numbers, durations or times.
+    pub(crate) fn is_of_numbers(&self) -> bool {
+        use Function::*;
+        matches!(
+            self,
+            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2 | Power
+        )
+    }
+
+    /// Whether it takes only values of some types.
+    pub(crate) fn may_skip(&self) -> bool {
+        use Function::{Bytes, Duration, Length, Subnet};
+        self.is_of_numbers() || matches!(self, Bytes | Duration | Length | Subnet)
+    }
 }
 
 /// How `parse` reads a text.

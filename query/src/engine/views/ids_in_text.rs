@@ -8,13 +8,15 @@ use needle_storage::predicate::{IdKind, IdTest, Predicate};
 
 use crate::engine::QueryEngine;
 use crate::error::QueryError;
-use crate::language::ids::{is_certain_id, test_of, without_header, without_punctuation};
 use crate::language::{Query, is_field_name, quoted_text};
 use crate::limits::{IDS_FOUND, QUERY_BYTES_MAX};
 use crate::output::completeness::completeness;
 use crate::response::{IdsInText, IdsRequest, MeantId, Scope};
 use crate::search::id_prefix::is_long_enough;
 use crate::search::prefer_ids::first_of;
+use needle_storage::predicate::pasted_ids::{
+    is_certain_id, test_of, test_of_word, without_header, without_punctuation,
+};
 
 /// Among other words, a shorter one is a word or a count, even where requests have such ids.
 const ID_BYTES_MIN: usize = 6;
@@ -39,7 +41,7 @@ impl QueryEngine {
         }
         let is_one_word = !text.contains(char::is_whitespace);
         let whole = [text, without_punctuation(text)].map(str::to_owned);
-        let is_id = |word: &String| crate::language::ids::test_of_word(word).is_some();
+        let is_id = |word: &String| test_of_word(word).is_some();
         let found = self
             .carried(tenant, whole.into_iter().filter(|it| is_one_word && is_id(it)).collect())
             .await?;

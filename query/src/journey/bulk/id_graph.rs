@@ -18,9 +18,9 @@ use needle_storage::model::{CanonicalId, IdTerm, RecordId, SpanId, TraceId, Unix
 use needle_storage::predicate::IdKind;
 
 use super::unserved::Role;
-use crate::language::ids;
 use crate::limits::HUB_IDS_MAX;
 use crate::stitch::low_half;
+use needle_storage::predicate::pasted_ids;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {
@@ -325,7 +325,7 @@ impl IdGraph {
             return;
         };
         self.sets[set as usize].is_opened = true;
-        let test = ids::test_of(IdKind::Any, &text);
+        let test = pasted_ids::test_of(IdKind::Any, &text);
         let (ids, spans) = test.map(|test| (test.ids, test.spans)).unwrap_or_default();
         let mut is_meant = false;
         for id in ids {

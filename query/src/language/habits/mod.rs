@@ -11,6 +11,8 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
+use needle_storage::predicate::pasted_ids;
+
 use super::error::LanguageError;
 use super::token::SearchText;
 use super::translation::Translation;
@@ -68,8 +70,7 @@ fn copied_parentheses(items: &[Item]) -> impl Iterator<Item = &Item> {
             return false;
         };
         let own = &items[*at].span;
-        (own.end == span.start || own.start == span.end)
-            && crate::language::ids::is_certain_id(text)
+        (own.end == span.start || own.start == span.end) && pasted_ids::is_certain_id(text)
     };
     unmatched.into_iter().chain(opened).filter(touches_id).map(|(at, _)| &items[at])
 }

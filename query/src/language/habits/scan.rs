@@ -1,6 +1,8 @@
 //! Lists the tokens of the conditions in a query: those before the pipe, after `where` and within
 //! relations. A form of another language counts as one token, and adds the edits that translate it.
 
+use needle_storage::predicate::pasted_ids;
+
 use std::ops::Range;
 
 use super::super::error::LanguageError;
@@ -285,7 +287,7 @@ impl<'a> Scanner<'a> {
         let is_part = |c: char| c.is_ascii_alphanumeric() || "-=;:".contains(c);
         let header = value.split(|c| !is_part(c)).next().unwrap_or(value);
         let id = header.split(';').next().unwrap_or(header);
-        let is_header = id.starts_with("1-") && crate::language::ids::is_certain_id(id);
+        let is_header = id.starts_with("1-") && pasted_ids::is_certain_id(id);
         if is_header {
             let end = self.at + "Root=".len() + header.len();
             self.found.edits.push((self.at..end, id.to_owned()));

@@ -17,7 +17,6 @@ mod vector;
 
 use std::collections::BTreeSet;
 
-use needle_api::CompletenessState;
 use needle_sql::steps::Labels;
 
 pub(super) use self::embedded::{Embedded, embedded};
@@ -32,7 +31,7 @@ use super::fields::LINE;
 use super::foreign::{KnownKeys, SampleTimes, Translated, duration_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
-use crate::output::table::{Cell, Table};
+use crate::language::result_table::{Cell, ResultTable};
 
 /// The width of the buckets of a query without a range.
 const PLAIN_STEP_NS: i64 = 60_000_000_000;
@@ -195,8 +194,8 @@ impl LogQl {
     }
 
     /// Adds the result of a probe to what is known of the records.
-    pub fn add_probe(keys: &mut KnownKeys, probe: &Query, table: &Table) {
-        if table.completeness.state != CompletenessState::Partial {
+    pub fn add_probe(keys: &mut KnownKeys, probe: &Query, table: &dyn ResultTable) {
+        if !table.is_partial() {
             let count = |row: Vec<Cell<'_>>| (row[0].text(), row[1].number().unwrap_or(0.0) as u64);
             keys.add_probe(probe.text(), table.rows().map(count).collect());
         }
@@ -218,11 +217,11 @@ impl LogQl {
     }
 
     /// The labels of a row of a table of samples or totals.
-    pub fn labels(table: &Table, row: &[Cell<'_>]) -> Labels {
+    pub fn labels(table: &dyn ResultTable, row: &[Cell<'_>]) -> Labels {
         let mut labels = Labels::new();
-        for (column, cell) in table.columns.iter().zip(row) {
+        for (column, cell) in table.column_names().into_iter().zip(row) {
             let Some(text) = cell.text() else { continue };
-            match (column.name.as_str(), label_of(&column.name)) {
+            match (column, label_of(column)) {
                 (vector::ALL, _) => {
                     labels.extend(serde_json::from_str::<Labels>(&text).unwrap_or_default());
                 }
@@ -234,9 +233,10 @@ impl LogQl {
     }
 
     /// The series of a table of samples, in the order of their first rows.
-    pub fn series(table: &Table, times: SampleTimes) -> Vec<LokiSeries> {
+    pub fn series(table: &dyn ResultTable, times: SampleTimes) -> Vec<LokiSeries> {
         let mut all: indexmap::IndexMap<Labels, Vec<(i64, f64)>> = indexmap::IndexMap::new();
-        let place = |name: &str| table.columns.iter().position(|column| column.name == name);
+        let columns = table.column_names();
+        let place = |name: &str| columns.iter().position(|column| *column == name);
         let Some((time, value)) = place("time").zip(place("value")) else { return Vec::new() };
         for row in table.rows() {
             let Cell::Time(start) = row[time] else { continue };

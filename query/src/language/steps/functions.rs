@@ -2,6 +2,7 @@
 
 use needle_sql::steps::{Expression, Function, StoredField};
 use needle_storage::model::Within;
+use needle_storage::model::conventions::error_fields;
 use needle_storage::{ColumnPredicate, RecordColumn};
 
 use super::expression::{Parsed, StepParser};
@@ -75,7 +76,7 @@ impl<'a> StepParser<'a> {
                     let values = names.iter().map(|name| self.scope.value(name, position));
                     Ok(Expression::Call(Function::Coalesce, values.collect::<Parsed<_>>()?))
                 };
-                let parts = needle_sql::ErrorText::fields().into_iter().map(first_of);
+                let parts = error_fields().into_iter().map(first_of);
                 Expression::Call(Function::ErrorGroup, parts.collect::<Parsed<_>>()?)
             }
         })

@@ -9,7 +9,7 @@ use super::tree::{Field, Function, Metrics, Test};
 use crate::language::foreign::{
     Filter, KnownKeys, SampleTimes, Translated, name_text, negated, unsupported,
 };
-use crate::output::table::{Cell, Table};
+use crate::language::result_table::{Cell, ResultTable};
 
 /// What Tempo calls the group of the spans without an attribute.
 pub(super) const ABSENT: &str = "nil";
@@ -98,11 +98,12 @@ impl Metrics {
 
     pub(super) fn series(
         &self,
-        table: &Table,
+        table: &dyn ResultTable,
         keys: &KnownKeys,
         times: SampleTimes,
     ) -> Vec<TempoSeries> {
-        let place = |name: &str| table.columns.iter().position(|column| column.name == name);
+        let columns = table.column_names();
+        let place = |name: &str| columns.iter().position(|column| *column == name);
         let values: Vec<(String, Option<f64>)> = match &self.function {
             Function::Quantiles(_, shares) => {
                 shares.iter().map(|it| (quantile_column(*it), Some(*it))).collect()
@@ -153,7 +154,7 @@ pub(super) fn comparison_step(
 
 /// The most frequent values of each side in the table of [`comparison_step`], and their totals.
 pub(super) fn comparison_series(
-    table: &Table,
+    table: &dyn ResultTable,
     (attribute, values_max): (&SpanAttribute, usize),
     keys: &KnownKeys,
     times: SampleTimes,

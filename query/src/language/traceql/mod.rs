@@ -21,7 +21,7 @@ use super::error::LanguageError;
 use super::foreign::{Filter, KnownKeys, SampleTimes, Translated, name_text, query_of};
 use super::query::{Query, in_query};
 use crate::error::QueryError;
-use crate::output::table::{Cell, Table};
+use crate::language::result_table::{Cell, ResultTable};
 
 /// The buckets of a metrics query that was typed into needle.
 const PASTED_BUCKETS: (&str, i64) = ("every 1m", 60_000_000_000);
@@ -174,7 +174,11 @@ impl TraceQl {
     }
 
     /// The values in such a table, the most frequent first.
-    pub fn values(table: &Table, keys: &KnownKeys, attribute: &SpanAttribute) -> Vec<Value> {
+    pub fn values(
+        table: &dyn ResultTable,
+        keys: &KnownKeys,
+        attribute: &SpanAttribute,
+    ) -> Vec<Value> {
         let present = table.rows().filter(|row| row[0] != Cell::Null);
         let value = |row: Vec<Cell<'_>>| match (&row[..], row[0].text()) {
             ([_, kind, _], Some(text)) if kind.text().is_some_and(|kind| kind != "text") => {
@@ -213,7 +217,7 @@ impl TraceQl {
     /// The series of a table of samples.
     pub fn series(
         &self,
-        table: &Table,
+        table: &dyn ResultTable,
         keys: &KnownKeys,
         times: SampleTimes,
         compared: Option<&SpanAttribute>,

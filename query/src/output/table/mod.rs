@@ -9,10 +9,11 @@ use arrow::datatypes::{
     TimestampNanosecondType, UInt8Type, UInt16Type, UInt32Type, UInt64Type,
 };
 use arrow::util::display::{ArrayFormatter, FormatOptions};
-use needle_api::Completeness;
+use needle_api::{Completeness, CompletenessState};
 use needle_sql::Rows;
-use needle_storage::model::UnixNanos;
 
+pub use crate::language::Cell;
+use crate::language::ResultTable;
 pub use csv_injection::escape_formula;
 
 /// A table with typed cells.
@@ -38,56 +39,6 @@ pub struct TableColumnSummary {
     /// `json` (text that contains JSON), or the name of another Arrow type, whose values are
     /// converted to text.
     pub kind: String,
-}
-
-/// The value of a column in a row.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Cell<'a> {
-    /// No value.
-    Null,
-    /// A boolean.
-    Bool(bool),
-    /// A signed integer.
-    Int(i64),
-    /// An unsigned integer.
-    UInt(u64),
-    /// A floating-point number.
-    Double(f64),
-    /// Text, or a value of another type as text.
-    Text(std::borrow::Cow<'a, str>),
-    /// Text that contains JSON.
-    Json(&'a str),
-    /// A time in nanoseconds since the epoch, UTC.
-    Time(i64),
-    /// A list.
-    List(Vec<Cell<'a>>),
-}
-
-impl Cell<'_> {
-    /// Its number, if it is one.
-    pub fn number(&self) -> Option<f64> {
-        match self {
-            Cell::Int(number) => Some(*number as f64),
-            Cell::UInt(number) => Some(*number as f64),
-            Cell::Double(number) => Some(*number),
-            _ => None,
-        }
-    }
-
-    pub(crate) fn time(&self) -> Option<UnixNanos> {
-        if let Cell::Time(time) = *self { Some(UnixNanos::from_column(time)) } else { None }
-    }
-
-    /// Its exact text; none for null, a time and a list.
-    pub fn text(&self) -> Option<String> {
-        match self {
-            Cell::Text(text) => Some(text.to_string()),
-            Cell::Json(json) => Some(serde_json::from_str(json).unwrap_or((*json).to_owned())),
-            Cell::Bool(truth) => Some(truth.to_string()),
-            Cell::Int(number) => Some(number.to_string()),
-            other => other.number().map(|number| number.to_string()),
-        }
-    }
 }
 
 impl Table {
@@ -124,6 +75,20 @@ impl Table {
                 cells.map(|(array, column)| cell(array, row, column.kind == "json")).collect()
             })
         })
+    }
+}
+
+impl ResultTable for Table {
+    fn column_names(&self) -> Vec<&str> {
+        self.columns.iter().map(|column| column.name.as_str()).collect()
+    }
+
+    fn rows(&self) -> Box<dyn Iterator<Item = Vec<Cell<'_>>> + '_> {
+        Box::new(Table::rows(self))
+    }
+
+    fn is_partial(&self) -> bool {
+        self.completeness.state == CompletenessState::Partial
     }
 }
 

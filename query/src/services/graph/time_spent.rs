@@ -127,8 +127,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::stitch::tests::builder::{Shop, options, stitched_as};
-    use crate::stitch::tests::properties::records;
+    use crate::stitch::tests::builder::{ODD_ROW_RANGES, Shop, odd_records, options, stitched_as};
 
     fn times_ms(shop: &Shop) -> Vec<(String, i64)> {
         let mut steps = Steps::default();
@@ -166,9 +165,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_steps_add_up_to_the_whole(records in records()) {
+        fn the_steps_add_up_to_the_whole(rows in prop::collection::vec(ODD_ROW_RANGES, 1..40)) {
             let options = StitchOptions { corrected: true, ..options() };
-            let journey = stitched_as(&records, options, Vec::new());
+            let journey = stitched_as(&odd_records(rows), options, Vec::new());
             let mut steps = Steps::default();
             let total_ns = steps.add(&journey);
             let parts_ns: i64 = steps.into_answer().iter().map(|step| step.self_time_ns).sum();

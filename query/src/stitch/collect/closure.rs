@@ -30,9 +30,9 @@ use super::record_bits::RecordBits;
 use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
 use super::weak_ids::{Weakness, uses_of};
-use crate::language::ids;
 use crate::limits::{CLOSE_IDS_MAX, CLOSE_RECORDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
 use crate::response::{Hub, LinkedJourney};
+use needle_storage::predicate::pasted_ids;
 
 /// All records that an id leads to.
 #[derive(Debug, Default)]
@@ -105,7 +105,7 @@ pub(crate) fn collect_beside(
     is_hub: &dyn Fn(&CanonicalId) -> bool,
     mut fetch: impl Fetch,
 ) -> Result<CollectedRecords, ReadError> {
-    let Some(start) = ids::test_of(IdKind::Any, id) else {
+    let Some(start) = pasted_ids::test_of(IdKind::Any, id) else {
         return Ok(CollectedRecords::default());
     };
     let mut search = IdSearch::new(start);

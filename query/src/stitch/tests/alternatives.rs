@@ -5,8 +5,8 @@ use std::sync::Arc;
 use needle_storage::model::SpanKind;
 
 use super::builder::{Shop, options};
-use crate::journey::JourneyOutline;
 use crate::response::{Journey, Node};
+use crate::stitch::JourneyOutline;
 use crate::stitch::{CollectedRecords, OffsetObservation, observe_offsets, stitch};
 
 const SERVER: SpanKind = SpanKind::SERVER;

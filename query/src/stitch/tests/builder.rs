@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::sync::Arc;
 
 use needle_storage::model::{
@@ -10,12 +11,12 @@ use needle_storage::model::{
 };
 use needle_storage::{Coverage, ExcludedRecords, ReadError, RecordPlace};
 
-use crate::journey::{self, JourneyOutline};
 use crate::response::Journey;
 use crate::stitch::tree::{FlaggedSpan, Tree};
 use crate::stitch::{
     CollectedRecords, LOG_KEYS, LogHeader, RecordVisitor, SPAN_KEYS, StitchOptions, stitch,
 };
+use crate::stitch::{JourneyOutline, JourneyReader, outline};
 
 pub(crate) const MS: u64 = 1_000_000;
 /// Far enough from zero that clocks can go wrong both ways.
@@ -47,6 +48,13 @@ pub(crate) fn stitched_as(
     let mut collected = CollectedRecords { failures, ..CollectedRecords::of(records) };
     let stitched = stitch("x", &mut collected, options, Arc::default()).expect("there are records");
     JourneyOutline::of(stitched, collected).whole(&Shop::default())
+}
+
+impl JourneyOutline {
+    /// All of it on one page.
+    pub(crate) fn whole(self, read: &impl JourneyReader) -> Journey {
+        self.into_page(read).expect("memory does not fail")
+    }
 }
 
 /// Records under construction.
@@ -206,7 +214,7 @@ impl Shop {
         corrected: bool,
     ) -> Option<Journey> {
         let options = StitchOptions { inferred, corrected, ..options() };
-        journey::outline(self, id, options, usize::MAX)
+        outline(self, id, options, usize::MAX)
             .expect("memory does not fail")
             .map(|outlined| outlined.whole(self))
     }
@@ -301,8 +309,65 @@ pub(crate) fn checkout() -> Shop {
     shop
 }
 
+/// The shape, service, span id, parent, start, length, trace and kind of a record.
+pub(crate) type OddRow = (u8, usize, u64, u64, i64, i64, u8, i32);
+
+/// The values that a property test draws for each [`OddRow`].
+#[expect(clippy::type_complexity, reason = "a tuple of ranges is a strategy of proptest")]
+pub(crate) const ODD_ROW_RANGES: (
+    Range<u8>,
+    Range<usize>,
+    Range<u64>,
+    Range<u64>,
+    Range<i64>,
+    Range<i64>,
+    Range<u8>,
+    Range<i32>,
+) = (0..13, 0..4, 0..12, 0..12, 0..100, -2..60, 1..4, 0..6);
+
+/// Records of any shape: parents missing, cyclic, shared; logs with or without ids; clocks
+/// anywhere.
+pub(crate) fn odd_records(rows: Vec<OddRow>) -> Vec<Record> {
+    const SERVICES: [&str; 4] = ["web", "cart", "auth", "db"];
+    let mut shop = Shop::default();
+    for (shape, service, id, parent, start, length, trace, kind) in rows {
+        let service = SERVICES[service];
+        match shape {
+            0..=4 => {
+                shop.span(service, SpanKind(kind), id + 1, parent, start, start + length)
+                    .of_trace(trace);
+                if shape == 0 {
+                    shop.attribute("server.address", SERVICES[(id % 4) as usize]).request("r-1");
+                }
+            }
+            5 => drop(shop.log(service, start, "span").of_trace(trace).on_span(id)),
+            6 => drop(shop.log(service, start, "trace").of_trace(trace)),
+            7 => drop(shop.log("legacy", start, "request").request("r-1").instance("one")),
+            8 => drop(shop.log(service, start * 100, "request").request("r-1")),
+            10..=12 => {
+                // Some are of services without spans, and some have whole seconds.
+                let service = [service, "edge", "seats"][usize::from(shape - 10)];
+                let start = if kind == 5 { 0 } else { start };
+                let to = ["", "edge", "seats", "web", "legacy"][(id % 5) as usize];
+                shop.access(
+                    service,
+                    to,
+                    ["GET /a", "GET /b"][(parent % 2) as usize],
+                    start,
+                    length.max(0),
+                );
+                shop.request("r-1").edit(|common| {
+                    common.attributes.retain(|(key, _)| kind < 4 || !key.starts_with("envoy"));
+                });
+            }
+            _ => drop(shop.log("nothing", start, "none").on_span(id)),
+        }
+    }
+    shop.records
+}
+
 /// Answers as storage does.
-impl journey::JourneyReader for Shop {
+impl JourneyReader for Shop {
     fn by_ids(
         &self,
         terms: &[IdTerm],

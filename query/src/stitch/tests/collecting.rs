@@ -1,7 +1,7 @@
 use needle_storage::model::{CanonicalId, IdTerm, SpanKind, Value};
 
 use super::builder::{Shop, trace};
-use crate::journey::JourneyReader as _;
+use crate::stitch::JourneyReader as _;
 use crate::stitch::collect_records;
 
 const SERVER: SpanKind = SpanKind::SERVER;

@@ -10,6 +10,6 @@ mod failures;
 mod joined_ids;
 mod labels;
 mod placing;
-pub(crate) mod properties;
+mod properties;
 mod trees;
 mod weak_ids;

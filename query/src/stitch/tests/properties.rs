@@ -3,56 +3,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use needle_storage::model::{Record, RecordId, SpanKind, UnixNanos};
 use proptest::prelude::*;
 
-use super::builder::{Shop, at, drawn, options, span_id, stitched_as, trace};
-use crate::journey::{self, JourneyReader as _};
+use super::builder::{
+    ODD_ROW_RANGES, Shop, at, drawn, odd_records, options, span_id, stitched_as, trace,
+};
 use crate::response::Journey;
 use crate::stitch::{CollectedRecords, StitchOptions, collect_records};
+use crate::stitch::{JourneyReader as _, outline};
 
-const SERVICES: [&str; 4] = ["web", "cart", "auth", "db"];
-
-/// Records of any shape: parents missing, cyclic, shared; logs with or without ids; clocks
-/// anywhere.
-pub(crate) fn records() -> impl Strategy<Value = Vec<Record>> {
-    let one =
-        (0..13_u8, 0..4_usize, 0..12_u64, 0..12_u64, 0..100_i64, -2..60_i64, 1..4_u8, 0..6_i32);
-    prop::collection::vec(one, 1..40).prop_map(|rows| {
-        let mut shop = Shop::default();
-        for (shape, service, id, parent, start, length, trace, kind) in rows {
-            let service = SERVICES[service];
-            match shape {
-                0..=4 => {
-                    shop.span(service, SpanKind(kind), id + 1, parent, start, start + length)
-                        .of_trace(trace);
-                    if shape == 0 {
-                        shop.attribute("server.address", SERVICES[(id % 4) as usize])
-                            .request("r-1");
-                    }
-                }
-                5 => drop(shop.log(service, start, "span").of_trace(trace).on_span(id)),
-                6 => drop(shop.log(service, start, "trace").of_trace(trace)),
-                7 => drop(shop.log("legacy", start, "request").request("r-1").instance("one")),
-                8 => drop(shop.log(service, start * 100, "request").request("r-1")),
-                10..=12 => {
-                    // Some are of services without spans, and some have whole seconds.
-                    let service = [service, "edge", "seats"][usize::from(shape - 10)];
-                    let start = if kind == 5 { 0 } else { start };
-                    let to = ["", "edge", "seats", "web", "legacy"][(id % 5) as usize];
-                    shop.access(
-                        service,
-                        to,
-                        ["GET /a", "GET /b"][(parent % 2) as usize],
-                        start,
-                        length.max(0),
-                    );
-                    shop.request("r-1").edit(|common| {
-                        common.attributes.retain(|(key, _)| kind < 4 || !key.starts_with("envoy"));
-                    });
-                }
-                _ => drop(shop.log("nothing", start, "none").on_span(id)),
-            }
-        }
-        shop.records
-    })
+fn records() -> impl Strategy<Value = Vec<Record>> {
+    prop::collection::vec(ODD_ROW_RANGES, 1..40).prop_map(odd_records)
 }
 
 /// Some of the records have the id of a session, an id in another spelling, or no service.
@@ -195,7 +154,7 @@ proptest! {
         let id = trace(1).to_string();
         let stitched = |records, whole_max| {
             let shop = Shop { records };
-            let outlined = journey::outline(&shop, &id, options(), whole_max);
+            let outlined = outline(&shop, &id, options(), whole_max);
             let outlined = outlined.expect("memory does not fail");
             format!("{:?}", outlined.map(|outlined| (outlined.digest(), outlined.whole(&shop))))
         };
@@ -239,7 +198,7 @@ proptest! {
     fn outlines_are_stitched_like_whole_records_and_shown_whole(records in records(), whole_max in 0..20usize) {
         let shop = Shop { records };
         let id = trace(1).to_string();
-        let stitched = |whole_max| journey::outline(&shop, &id, options(), whole_max).expect("memory does not fail");
+        let stitched = |whole_max| outline(&shop, &id, options(), whole_max).expect("memory does not fail");
         let whole = stitched(usize::MAX).map(|outlined| outlined.whole(&shop));
         let outlined = stitched(whole_max).map(|outlined| outlined.whole(&shop));
         prop_assert_eq!(format!("{outlined:?}"), format!("{whole:?}"));

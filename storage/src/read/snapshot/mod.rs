@@ -20,17 +20,18 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::record_place::{RecordPlace, RecordSource};
 use super::shard_cache::ShardCache;
 use crate::catalog::{Target, Tombstone};
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
+use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::shard::{RowRanges, ShardReader};
 
+pub use crate::model::{Coverage, CoveredTime, ExcludedRecords, ReadError};
 pub use column_scan::ColumnScan;
 use column_scan::{RowVisitor, TimeBounded};
 pub use counts::compare::RecordSets;
@@ -46,7 +47,7 @@ pub use counts::histogram::{
 pub use counts::templates::{FoundTemplates, TemplateScan};
 pub use counts::usage::StoredSize;
 pub use progress::ScanProgress;
-pub use records::by_id::{ExcludedRecords, HeaderProjection};
+pub use records::by_id::HeaderProjection;
 pub use records::by_sequence::{MatchesByPredicate, RecordsSince};
 pub use records::derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
 pub use records::places::{IdScan, PlacedRowVisitor};
@@ -54,7 +55,6 @@ use records::top_k::{PendingHit, TopK};
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::batch::{Batch, Selection};
-pub use scan::coverage::{Coverage, CoveredTime};
 use scan::hidden::HiddenRows;
 use scan::{Scan, ScanOrder};
 use shared::Sharing;
@@ -104,14 +104,6 @@ pub struct FoundRecords {
     pub more: bool,
     /// What was read.
     pub coverage: Coverage,
-}
-
-/// Why a read has no result. A partly readable result is returned with [`Coverage`].
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReadError {
-    /// The query was cancelled.
-    #[error("cancelled")]
-    Cancelled,
 }
 
 /// Reserves memory for a page whose records have so many bytes. Returns false if there is none.

@@ -20,8 +20,9 @@ use super::{Coverage, CoveredTime, ReadError, Snapshot};
 use crate::memtable::Extent;
 use crate::model::UnixNanos;
 use crate::model::field_stats::FieldCounts;
+use crate::model::record_place::RecordSource;
 use crate::predicate::{Predicate, RequiredColumns};
-use crate::read::record_place::RecordSource;
+use crate::read::snapshot::scan::failures::{note_batch, note_shard};
 use crate::read::table::ScanPartition;
 use crate::scan_threads::{self, ALONE_MAX};
 use crate::shard::ShardMeta;
@@ -509,8 +510,8 @@ fn note(
     outcome: Result<(), ScanError>,
 ) -> Result<(), ReadError> {
     match source {
-        Source::Segment(segment) => coverage.note(&segment.meta, outcome),
-        Source::Memory(..) => coverage.note_batch(outcome).map(drop),
+        Source::Segment(segment) => note_shard(coverage, &segment.meta, outcome),
+        Source::Memory(..) => note_batch(coverage, outcome).map(drop),
     }
 }
 

@@ -9,8 +9,8 @@ use std::collections::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::{VariableKind, split};
+use crate::model::record_place::RecordPlace;
 use crate::model::{RecordId, Severity, UnixNanos};
-use crate::read::record_place::RecordPlace;
 
 /// The maximum number of words in one position that count as constants of the program.
 const WORDS_MAX: usize = if cfg!(test) { 8 } else { 1_024 };

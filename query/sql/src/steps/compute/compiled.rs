@@ -242,8 +242,12 @@ impl Compiled {
                         LabelFormat::Regex(pattern, _) => Some(self.regex.get(pattern)?),
                         _ => None,
                     };
-                    let (stream, fields) = (&streams[&*resource], &mut fields);
-                    let mut writer = LabelWriter { parser, stream, fields };
+                    let stream = &streams[&*resource];
+                    let take = |name: &str, suffix: &str, value: &str| {
+                        let field = [parser.name.as_str(), ".", name, suffix];
+                        fields.add_joined(&field, &Scalar::Text(value.into()));
+                    };
+                    let mut writer = LabelWriter { parser, stream, take };
                     writer.read(&line.unwrap_or_default(), level.text().as_deref(), regex);
                 }
                 (_, None) => {}

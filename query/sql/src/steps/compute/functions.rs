@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use arrow::array::ArrayRef;
 use datafusion::common::{DataFusionError, Result};
 use needle_storage::model::{Number, Scalar, ScalarBuilder, Unit, Value, Within};
+use needle_storage::predicate::byte_count;
 use regex::Regex;
 use serde_json::value::RawValue;
 
@@ -80,7 +81,7 @@ pub(super) fn call<'a>(
             None => None,
         },
         Duration => text_functions::duration(&first),
-        Bytes => first.text().and_then(|value| text_functions::bytes(&value)),
+        Bytes => first.text().and_then(|value| byte_count(&value)),
         Subnet => first
             .text()
             .zip(second.and_then(|bits| bits.number()))

@@ -1,12 +1,10 @@
 //! Reads labels from a line for the step `extract`, by the rules of Loki's parsers ("Log queries"
 //! in its manual). `make interop` compares them with Loki's own engine.
 
+use needle_storage::line_forms::labels::Labels;
 use needle_storage::line_forms::{LineParser, json_labels, json_member, label_name, logfmt_pairs};
-use needle_storage::model::Scalar;
 use regex::Regex;
 
-use super::labels::Labels;
-use super::text_format::{FieldWriter, parsed_fields};
 use crate::limits::COMPUTED_BYTES_MAX;
 use crate::steps::tree::{ERROR_LABEL, LabelFormat, LabelParser};
 
@@ -17,24 +15,30 @@ pub fn parsed_labels(parser: LineParser, line: &str, stream: &Labels) -> Labels 
         LineParser::Logfmt => LabelFormat::Logfmt { is_strict: false, keeps_empty: false },
     };
     let parser = &LabelParser { format, name: String::new(), picks: Vec::new() };
-    let mut fields = FieldWriter::new(COMPUTED_BYTES_MAX);
-    LabelWriter { parser, stream, fields: &mut fields }.read(line, None, None);
-    let label = |(field, value): (&[u8], Scalar<'_>)| {
-        let name = String::from_utf8_lossy(field.strip_prefix(b".")?);
-        Some((name.into_owned(), value.text()?.into_owned()))
+    let mut labels = Labels::new();
+    // Nested keys repeat their beginning, so the labels may be much longer than the line.
+    let mut bytes = 0;
+    let take = |name: &str, suffix: &str, value: &str| {
+        if bytes <= COMPUTED_BYTES_MAX {
+            bytes += name.len() + value.len();
+            labels.insert([name, suffix].concat(), value.to_owned());
+        }
     };
-    parsed_fields(&fields.bytes).filter_map(label).collect()
+    LabelWriter { parser, stream, take }.read(line, None, None);
+    labels
 }
 
 /// Collects the labels of one line.
-pub(super) struct LabelWriter<'w> {
+pub(super) struct LabelWriter<'w, F> {
+    /// How the line is read.
     pub(super) parser: &'w LabelParser,
     /// The labels of the stream. A key with the name of one gets a suffix.
     pub(super) stream: &'w Labels,
-    pub(super) fields: &'w mut FieldWriter,
+    /// Receives the name of each label, its suffix and its value.
+    pub(super) take: F,
 }
 
-impl LabelWriter<'_> {
+impl<F: FnMut(&str, &str, &str)> LabelWriter<'_, F> {
     /// `level` is that of a record whose attributes are the rest of its JSON object.
     pub(super) fn read(&mut self, line: &str, level: Option<&str>, regex: Option<&Regex>) {
         let error = match (&self.parser.format, level) {
@@ -59,8 +63,7 @@ impl LabelWriter<'_> {
 
     fn add(&mut self, name: &str, value: &str) {
         let suffix = if self.stream.contains_key(name) { "_extracted" } else { "" };
-        let name = [self.parser.name.as_str(), ".", name, suffix];
-        self.fields.add_joined(&name, &Scalar::Text(value.into()));
+        (self.take)(name, suffix, value);
     }
 
     fn object_without_text(&mut self, message: &str, level: &str) {

@@ -10,23 +10,6 @@ use super::operation::{Operation, Reading};
 use crate::skipped::{self, Reason, SkipCounts, why_not_compared};
 use crate::steps::tree::Function;
 
-impl Function {
-    /// Whether it computes with numbers, durations or times.
-    pub(crate) fn is_of_numbers(&self) -> bool {
-        use Function::*;
-        matches!(
-            self,
-            Add | Subtract | Multiply | Divide | Remainder | Abs | Round | Floor | Log2 | Power
-        )
-    }
-
-    /// Whether it takes only values of some types.
-    pub(crate) fn may_skip(&self) -> bool {
-        use Function::{Bytes, Duration, Length, Subnet};
-        self.is_of_numbers() || matches!(self, Bytes | Duration | Length | Subnet)
-    }
-}
-
 impl Operation {
     /// Whether it takes only values of some types.
     pub(crate) fn may_skip(&self) -> bool {

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use needle_storage::model::{Number, Scalar};
-use needle_storage::predicate::{duration_ns, number};
+use needle_storage::predicate::duration_ns;
 use regex::Regex;
 
 /// Replaces all matches in a text. In the replacement, `$1` and `${name}` are groups if the regular
@@ -41,20 +41,6 @@ pub(super) fn duration(value: &Scalar<'_>) -> Option<Scalar<'static>> {
         Scalar::Duration(nanos) => *nanos,
         other => Number::Double(duration_ns(other.text()?.trim())?.round()).narrowed(),
     }))
-}
-
-/// The bytes of `512`, `1.5 kB` (1,500) or `2MiB`, by the prefixes of IEC 80000-13 in any case.
-pub(super) fn bytes(text: &str) -> Option<Scalar<'static>> {
-    let text = text.trim().to_ascii_lowercase();
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit = &text[digits.len()..];
-    let unit = unit.strip_suffix("bytes").or_else(|| unit.strip_suffix('b')).unwrap_or(unit);
-    let (prefix, base) =
-        unit.strip_suffix('i').map_or((unit, 1_000_f64), |prefix| (prefix, 1_024.0));
-    let power =
-        (0..).zip(["", "k", "m", "g", "t", "p", "e"]).find(|(_, known)| *known == prefix)?.0;
-    let bytes = number(digits.trim_end())? * base.powi(power);
-    bytes.is_finite().then(|| Scalar::Number(Number::Double(bytes.round()).narrowed()))
 }
 
 /// `10.1.2.0/24` for `10.1.2.3` and 24. The address may have a port.

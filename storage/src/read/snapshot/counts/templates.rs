@@ -14,7 +14,7 @@ use crate::read::templates::{
 };
 use crate::shard::{Projection, ShardMeta};
 
-use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::scan::hidden::HiddenRows;
 use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::scan::source::Source;

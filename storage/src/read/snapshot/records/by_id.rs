@@ -1,9 +1,9 @@
 //! Reads the records that have one of some ids.
 
 use crate::id_index::keys_of;
-use crate::model::{IdTerm, Record, RecordId, Signal, column};
+use crate::model::record_place::{RecordPlace, RecordSource};
+use crate::model::{ExcludedRecords, IdTerm, Record, RecordId, Signal, column};
 use crate::predicate::RequiredColumns;
-use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::scan::batch::Selection;
 use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::shared::batch_read::BatchRead;
@@ -32,27 +32,6 @@ impl<'a> HeaderProjection<'a> {
             Signal::Logs => self.log_attributes,
             Signal::Spans => self.span_attributes,
         }
-    }
-}
-
-/// Records that the caller already has.
-#[derive(Clone, Copy, Default)]
-pub struct ExcludedRecords<'a>(Option<&'a dyn Fn(RecordId) -> bool>);
-
-impl<'a> ExcludedRecords<'a> {
-    /// Those for which `is_known` returns true.
-    pub fn of(is_known: &'a dyn Fn(RecordId) -> bool) -> ExcludedRecords<'a> {
-        ExcludedRecords(Some(is_known))
-    }
-
-    /// None.
-    pub fn nothing() -> ExcludedRecords<'a> {
-        ExcludedRecords(None)
-    }
-
-    /// Whether a record is known.
-    pub fn has(&self, record_id: RecordId) -> bool {
-        self.0.is_some_and(|is_known| is_known(record_id))
     }
 }
 
@@ -178,7 +157,8 @@ impl Snapshot {
             });
         counted.expect("nothing cancels it");
         let has_later = self.shards.extent().is_some_and(|all| is_later(all.record_max));
-        let later = ExcludedRecords(has_later.then_some(&is_later));
+        let later =
+            if has_later { ExcludedRecords::of(&is_later) } else { ExcludedRecords::nothing() };
         let found = self.stored_rows_with(terms, &later, &|| false, &mut coverage);
         count += found.expect("nothing cancels it").1.iter().map(RowRanges::len).sum::<u64>();
         (count, coverage)
@@ -194,7 +174,7 @@ impl Snapshot {
     ) -> Result<(Vec<Segment>, Vec<RowRanges>), ReadError> {
         let searched =
             self.segments(&self.candidates(Some(&keys_of(terms))), |_| true, coverage)?;
-        let needs_ids = known.0.is_some();
+        let needs_ids = !known.is_nothing();
         let read = |_: usize, reader: &ShardReader| {
             let rows = self.shard_rows_with(reader, terms)?;
             let ids = needs_ids.then(|| record_ids(reader, &rows)).transpose()?;

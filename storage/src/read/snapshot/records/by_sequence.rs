@@ -7,9 +7,10 @@ use std::sync::Arc;
 use crate::memtable::ShardList;
 use crate::model::{Record, RecordId, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, matching_rows_of_each};
+use crate::read::snapshot::scan::failures::note_shard;
 
 use super::top_k::PendingHit;
-use crate::read::record_place::RecordSource;
+use crate::model::record_place::RecordSource;
 use crate::read::snapshot::scan::batch::{Batch, Selection};
 use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
@@ -183,7 +184,7 @@ impl Snapshot {
             self.segments(&self.candidates(None), |it| it.record_max >= from, coverage)?;
         for Segment { source, meta } in segments.iter().filter(|it| it.meta.record_max >= from) {
             let mut sink = SinceCollector { from, source: *source, hits };
-            coverage.note(meta, scan.shard(&self.cache, meta, &mut sink, &|| false))?;
+            note_shard(coverage, meta, scan.shard(&self.cache, meta, &mut sink, &|| false))?;
         }
         Ok(())
     }

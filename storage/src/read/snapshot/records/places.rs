@@ -7,11 +7,12 @@ use std::ops::Range;
 
 use crate::id_index::keys_of;
 use crate::memtable::Extent;
+use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
-use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::column_scan::ColumnScan;
 use crate::read::snapshot::scan::batch::Selection;
+use crate::read::snapshot::scan::failures::note_shard;
 use crate::read::snapshot::scan::recording::Recording;
 use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::scan::time_range::TimeRange;
@@ -219,7 +220,11 @@ impl Snapshot {
                     if let Some(Segment { meta, .. }) =
                         self.segment_at((shard, segment), &mut coverage)?
                     {
-                        coverage.note(&meta, scan::guarded(&self.cache, &meta, &mut read))?;
+                        note_shard(
+                            &mut coverage,
+                            &meta,
+                            scan::guarded(&self.cache, &meta, &mut read),
+                        )?;
                     }
                 }
             }

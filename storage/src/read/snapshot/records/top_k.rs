@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::model::{RecordId, RecordsView, UnixNanos};
-use crate::read::record_place::{RecordPlace, RecordSource};
 use crate::read::snapshot::scan::time_range::TimeRange;
 
 use crate::read::snapshot::scan::{RowNumbers, RowSink};

@@ -2,7 +2,7 @@
 
 pub(crate) mod batch;
 mod bodies;
-pub(crate) mod coverage;
+pub(crate) mod failures;
 pub(crate) mod hidden;
 pub(crate) mod recording;
 pub(crate) mod segments;
@@ -14,11 +14,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use crate::memtable::MemBatch;
+use crate::model::record_place::RecordSource;
 use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, matching_among,
 };
-use crate::read::record_place::RecordSource;
 use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 

@@ -4,8 +4,8 @@
 use arrow::array::RecordBatch;
 
 use super::{RowNumbers, RowSink};
+use crate::model::record_place::RecordSource;
 use crate::model::{RecordsView, Signal, UnixNanos};
-use crate::read::record_place::RecordSource;
 use crate::read::snapshot::scan::time_range::TimeRange;
 
 /// The calls that a sink of the rows between two times would have got.

@@ -9,8 +9,9 @@ use super::ScanError;
 use crate::id_index::LookupResult;
 use crate::memtable::Extent;
 use crate::model::IdHash;
-use crate::read::record_place::RecordSource;
+use crate::model::record_place::RecordSource;
 use crate::read::snapshot::scan;
+use crate::read::snapshot::scan::failures::note_shard;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 use crate::scan_threads::{self, ALONE_MAX};
 use crate::shard::{Directory, ShardError, ShardMeta, ShardReader};
@@ -122,7 +123,11 @@ impl Snapshot {
             }
             let known = read.next_if(|(next, _)| std::ptr::eq(*next, shard));
             let directory = known.map_or_else(|| self.directory(shard), |(_, it)| it);
-            coverage.note(shard, directory.map(|directory| visit(number, Some(&directory))))?;
+            note_shard(
+                coverage,
+                shard,
+                directory.map(|directory| visit(number, Some(&directory))),
+            )?;
         }
         Ok(())
     }
@@ -171,7 +176,7 @@ impl Snapshot {
                 return Err(ReadError::Cancelled);
             }
             let outcome = prepared.unwrap_or_else(|| outcome_of(at));
-            coverage.note(&segments[at].meta, outcome.and_then(|found| take(at, found)))
+            note_shard(coverage, &segments[at].meta, outcome.and_then(|found| take(at, found)))
         };
         // Open segments are mostly read in less time than a thread needs to start.
         let (began, mut first) = (Instant::now(), 0);

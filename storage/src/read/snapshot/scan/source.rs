@@ -3,7 +3,7 @@
 use super::batch::Batch;
 use super::segments::Segment;
 use crate::model::UnixNanos;
-use crate::read::record_place::RecordSource;
+use crate::model::record_place::RecordSource;
 
 /// Records that one thread reads. Until its directory is read, a compound shard is one segment.
 #[derive(Clone)]

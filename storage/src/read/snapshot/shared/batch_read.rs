@@ -14,6 +14,7 @@ use crate::memtable::{LogBatch, MemBatch};
 use crate::model::{RecordsView, logs_schema, spans_schema};
 use crate::predicate::RequiredColumns;
 use crate::read::snapshot::scan::batch::{Batch, Selection};
+use crate::read::snapshot::scan::failures::note_batch;
 use crate::read::snapshot::scan::{RowNumbers, ScanError};
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 use crate::scan_threads::{self, ALONE_MAX};
@@ -157,7 +158,7 @@ impl Snapshot {
             if cancelled() {
                 return Err(ReadError::Cancelled);
             }
-            let batch = coverage.note_batch(loaded.unwrap_or_else(|| load(job)))?;
+            let batch = note_batch(coverage, loaded.unwrap_or_else(|| load(job)))?;
             batch.flatten().map_or(Ok(()), |batch| take(numbers[job], &batch))
         };
         // Most batches are decoded already, and take less time than a thread needs to start.

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::scan::batch::Batch;
 use super::scan::source::Source;
 use super::{Coverage, CoveredTime, ReadError, Snapshot};
-use crate::read::record_place::{RecordPlace, RecordSource};
+use crate::model::record_place::{RecordPlace, RecordSource};
 use parts::{SnapshotPart, owner_of};
 use peers::response_of;
 

@@ -4,13 +4,18 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::ScanError;
 use crate::model::{RecordId, UnixNanos};
-use crate::read::snapshot::ReadError;
-use crate::shard::ShardMeta;
 
 /// The prefix of the error of a shard.
-const SHARD_FAILURE: &str = "shard ";
+pub(crate) const SHARD_FAILURE: &str = "shard ";
+
+/// Why a read has no result. A partly readable result is returned with [`Coverage`].
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReadError {
+    /// The query was cancelled.
+    #[error("cancelled")]
+    Cancelled,
+}
 
 /// What was read for a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,40 +74,6 @@ impl Coverage {
         for failure in failures {
             if !self.failures.contains(&failure) {
                 self.failures.push(failure);
-            }
-        }
-    }
-
-    /// The result of reading a batch; none if it cannot be read.
-    pub(crate) fn note_batch<T>(
-        &mut self,
-        read: Result<T, ScanError>,
-    ) -> Result<Option<T>, ReadError> {
-        match read {
-            Ok(result) => Ok(Some(result)),
-            Err(ScanError::Cancelled) => Err(ReadError::Cancelled),
-            Err(ScanError::Unreadable(failure)) => {
-                self.add_failures(vec![failure]);
-                Ok(None)
-            }
-        }
-    }
-
-    pub(crate) fn note(
-        &mut self,
-        shard: &ShardMeta,
-        read: Result<(), ScanError>,
-    ) -> Result<(), ReadError> {
-        match read {
-            Ok(()) => Ok(()),
-            Err(ScanError::Cancelled) => Err(ReadError::Cancelled),
-            Err(ScanError::Unreadable(reason)) => {
-                let failure = format!("{SHARD_FAILURE}{} cannot be read: {reason}", shard.path);
-                tracing::error!("{failure}");
-                if !self.failures.contains(&failure) {
-                    self.failures.push(failure);
-                }
-                Ok(())
             }
         }
     }

@@ -1,11 +1,11 @@
 //! Recognizes ids as users paste them: bare, in a header, or in the brackets of a log line.
 
-use needle_storage::model::CanonicalId;
-use needle_storage::predicate::{IdKind, IdTest};
+use crate::model::CanonicalId;
+use crate::predicate::{IdKind, IdTest};
 
 /// The test for an id in any format, also as the value of a header that contains one. `None` if the
 /// text cannot be an id of this kind.
-pub(crate) fn test_of(kind: IdKind, text: &str) -> Option<IdTest> {
+pub fn test_of(kind: IdKind, text: &str) -> Option<IdTest> {
     let text = text.trim();
     let trimmed = without_punctuation(text);
     let mut test = IdTest::of(kind, trace_in_header(trimmed).unwrap_or(trimmed));
@@ -22,7 +22,7 @@ pub(crate) fn test_of(kind: IdKind, text: &str) -> Option<IdTest> {
 
 /// The test for a bare word that is an id if records carry it. A small number is a count or a
 /// status code, even where requests are numbered.
-pub(crate) fn test_of_word(word: &str) -> Option<IdTest> {
+pub fn test_of_word(word: &str) -> Option<IdTest> {
     const NUMBER_DIGITS_MIN: usize = 4;
     const SPAN_DIGITS: usize = 16;
     if looks_like_id(word) {
@@ -39,7 +39,7 @@ pub fn without_punctuation(word: &str) -> &str {
 }
 
 /// The trace id if the text is a header with one, or else the text.
-pub(crate) fn without_header(text: &str) -> &str {
+pub fn without_header(text: &str) -> &str {
     trace_in_header(without_punctuation(text)).unwrap_or(text)
 }
 
@@ -71,7 +71,7 @@ pub fn is_certain_id(word: &str) -> bool {
 }
 
 /// Whether a bare word in a query may well be an id, so that the query also searches for the id.
-pub(crate) fn looks_like_id(word: &str) -> bool {
+pub fn looks_like_id(word: &str) -> bool {
     let word = without_punctuation(word);
     if trace_in_header(word).is_some() {
         return true;

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-pub use needle_storage::line_forms::label_name;
-use needle_storage::model::{Number, Scalar, Value};
-
-use super::text_functions;
+use super::label_name;
+use crate::model::{Number, Scalar, Value};
+use crate::predicate::{byte_count, duration_ns};
 
 /// The label with the service of a record.
 pub const SERVICE_LABEL: &str = "service_name";
@@ -31,17 +30,18 @@ pub fn stream_labels(service: &str, resource: &[(String, Value)]) -> Labels {
 }
 
 /// The members of an object in JSON.
-pub(super) fn members(json: &str) -> Vec<(String, Value)> {
+pub fn members(json: &str) -> Vec<(String, Value)> {
     if let Ok(Value::Map(members)) = Value::from_json(json) { members } else { Vec::new() }
 }
 
-pub(super) fn object(labels: &Labels) -> String {
+/// Writes labels as a JSON object.
+pub fn object(labels: &Labels) -> String {
     serde_json::to_string(labels).expect("texts are always JSON")
 }
 
 /// The labels of some objects, and of names that their value follows. A later one replaces an
 /// earlier one, and null removes it.
-pub(super) fn merged<'a>(mut arguments: impl Iterator<Item = Scalar<'a>>) -> Labels {
+pub fn merged<'a>(mut arguments: impl Iterator<Item = Scalar<'a>>) -> Labels {
     let mut labels = Labels::new();
     while let Some(argument) = arguments.next() {
         match argument {
@@ -67,7 +67,7 @@ pub fn convert(text: &str, unit: &str) -> Option<f64> {
             let text = text.replace(',', "");
             let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.');
             let (number, unit) = text.split_at(digits.unwrap_or(text.len()));
-            let factor = text_functions::bytes(&format!("1{}", unit.trim()));
+            let factor = byte_count(&format!("1{}", unit.trim()));
             let is_unit = unit.trim().chars().all(char::is_alphabetic) && unit.trim().len() <= 3;
             let factor = factor?.number().map(Number::as_f64).filter(|_| is_unit)?;
             Some((number.parse::<f64>().ok()? * factor).floor())
@@ -82,7 +82,7 @@ fn seconds(text: &str) -> Option<f64> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let mut units = unsigned.split(|c: char| c.is_ascii_digit() || c == '.');
     units.all(|unit| UNITS.contains(&unit)).then_some(())?;
-    let seconds = needle_storage::predicate::duration_ns(unsigned)?.floor() / 1e9;
+    let seconds = duration_ns(unsigned)?.floor() / 1e9;
     Some(if text.starts_with('-') { -seconds } else { seconds })
 }
 

@@ -8,7 +8,7 @@ pub struct RecordPlace {
     /// In the lowest bit whether it is in a shard. Above it the number of the batch, or those of
     /// the segment (8 bits) and the shard.
     source: u32,
-    pub(super) row: u32,
+    pub(crate) row: u32,
 }
 
 impl RecordPlace {
@@ -17,7 +17,7 @@ impl RecordPlace {
         RecordPlace::of(RecordSource::Memory(batch), row)
     }
 
-    pub(super) fn of(source: RecordSource, row: u32) -> RecordPlace {
+    pub(crate) fn of(source: RecordSource, row: u32) -> RecordPlace {
         let source = match source {
             RecordSource::Memory(number) => (number as u32) << 1,
             RecordSource::Shard(shard, segment) => {
@@ -27,7 +27,7 @@ impl RecordPlace {
         RecordPlace { source, row }
     }
 
-    pub(super) fn source(self) -> RecordSource {
+    pub(crate) fn source(self) -> RecordSource {
         let number = (self.source >> 1) as usize;
         if self.source & 1 == 0 {
             RecordSource::Memory(number)
