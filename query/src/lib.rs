@@ -4,19 +4,19 @@ mod alerts;
 mod analysis;
 mod deletion;
 mod engine;
-mod error;
 mod journey;
-mod language;
 mod limits;
 mod output;
 mod response;
 mod rollups;
 mod search;
 mod services;
-mod stitch;
 mod tail;
 #[cfg(test)]
 mod tests;
+
+use needle_language::{self as language, query_error as error};
+use needle_stitch as stitch;
 
 pub use alerts::*;
 pub use deletion::{DeletionMark, RetentionMark};

@@ -1,10 +1,10 @@
 //! All limits of this crate, with assertions about how they relate.
 
-pub(crate) use needle_sql::REGEX_BYTES_MAX;
+pub(crate) use needle_language::limits::QUERY_BYTES_MAX;
+pub(crate) use needle_stitch::limits::{
+    CLOSE_ROUNDS_MAX, HUB_IDS_MAX, JOURNEY_WHOLE_MAX, SIBLINGS_MIN,
+};
 
-/// Length of a query. Longer ones are not written by hand, and their caret line would be
-/// unreadable.
-pub(crate) const QUERY_BYTES_MAX: usize = 32 << 10;
 /// Names in the parameter `fields`.
 pub(crate) const COLUMNS_MAX: usize = 32;
 /// Groups of errors in an answer, by default and at most.
@@ -17,16 +17,6 @@ pub(crate) const ERROR_EXAMPLES: usize = 5;
 pub(crate) const FIRST_SEEN_HISTORY_NS: i64 = 30 * 24 * 3_600_000_000_000;
 /// How far before a time range the versions of services are read. This reads all records.
 pub(crate) const RELEASE_HISTORY_NS: i64 = 3_600_000_000_000;
-/// Depth of parentheses in a query. It bounds the stack of the parser and of the evaluation.
-pub(crate) const QUERY_DEPTH_MAX: usize = 64;
-/// Levels of parentheses and operators in LogQL and TraceQL, and stages, tests and labels in LogQL.
-pub(crate) const FOREIGN_DEPTH_MAX: usize = 64;
-pub(crate) const FOREIGN_PARTS_MAX: usize = 256;
-/// Words, phrases and field tests in one query.
-pub(crate) const QUERY_TERMS_MAX: usize = 2_048;
-/// Regular expressions, and wildcards within words, in one query. Each is compiled and may use
-/// twice [`REGEX_BYTES_MAX`].
-pub(crate) const QUERY_PATTERNS_MAX: usize = 32;
 /// This fraction (one tenth) of a timeout is left for answering with what a scan has read.
 pub(crate) const TIMEOUT_RESERVE_SHARE: u32 = 10;
 /// Records on one page of a search. A larger limit is reduced to this, and the cursor leads to the
@@ -76,9 +66,6 @@ pub(crate) const IDS_FOUND: usize = 20;
 /// Ids that it keeps until it drops all but the newest.
 pub(crate) const IDS_FOUND_KEPT: usize = 4_096;
 
-/// Largest journey, in records, whose records are read completely while it is stitched. Of a larger
-/// one, only outlines are read, and the complete records of the requested page.
-pub(crate) const JOURNEY_WHOLE_MAX: usize = 10_000;
 /// The memory that a record of a journey counts for: its outline, its node and its response.
 pub(crate) const JOURNEY_RECORD_BYTES: usize = 1_536;
 /// A journey that is shown as a trace ends with the page that reaches so many spans and logs.
@@ -168,78 +155,6 @@ pub(crate) const COMPARE_FIELDS: usize = 20;
 pub(crate) const COMPARE_FIELDS_MAX: usize = 1_000;
 /// Values of a field in the response of a comparison: those that differ most.
 pub(crate) const COMPARE_VALUES: usize = 10;
-/// Columns of an aggregation. No screen shows more.
-pub(crate) const PIPE_COLUMNS_MAX: usize = 64;
-/// Steps of a query; each assignment of `set` is one. It bounds the depth of a plan.
-pub(crate) const PIPE_STEPS_MAX: usize = 64;
-/// Fields, constants, calls and tests in the steps of a query.
-pub(crate) const PIPE_PARTS_MAX: usize = 1_024;
-/// Parts of values that tests repeat: a list for each of its members, and `!=` once.
-pub(crate) const PIPE_COPIED_PARTS_MAX: usize = 8_192;
-/// Relations and totals in a query. Each reads the records once more.
-pub(crate) const PIPE_RELATIONS_MAX: usize = 32;
-/// Time ranges that one aggregation reads with `ago`, the present one included.
-pub(crate) const PIPE_PERIODS_MAX: usize = 8;
-/// Largest `limit` of an aggregation, in rows.
-pub(crate) const PIPE_LIMIT_MAX: usize = 1_000_000;
-
-/// A gap without children and logs is reported if it is at least this fraction (one tenth) of the
-/// journey.
-pub(crate) const GAP_SHARE: i64 = 10;
-/// Siblings of the same service and label that are grouped in a separate line, at least.
-pub(crate) const SIBLINGS_MIN: usize = 5;
-
-/// A longer span most likely has a wrong time.
-pub(crate) const LONG_SPAN_NS: i64 = 30 * 86_400_000_000_000;
-
-/// Rounds in which ids of found records lead to further records.
-pub(crate) const CLOSE_ROUNDS_MAX: usize = 32;
-/// Ids that are followed for one journey.
-pub(crate) const CLOSE_IDS_MAX: usize = 10_000;
-/// Records of one journey after which no further id is followed.
-pub(crate) const CLOSE_RECORDS_MAX: usize = 2_000_000;
-/// An id that occurs together with more other ids than this (traces or request ids) is a hub: a
-/// session, a load test, a batch job. A retried request has a handful of traces, a fan-out by
-/// messages about a dozen.
-pub(crate) const HUB_IDS_MAX: usize = 50;
-/// The longest silence within one request that has only a counter as its id: before another process
-/// writes, and within a process. The first allows for clocks that are off, and for a short queue.
-pub(crate) const WEAK_ID_GAP_NS: i64 = 10_000_000_000;
-pub(crate) const WEAK_ID_GAP_IN_PROCESS_NS: i64 = 3_600_000_000_000;
-/// The latest requests with the same counter that a record is compared with.
-pub(crate) const WEAK_ID_USES_OPEN_MAX: usize = 256;
-
-/// Age of the last record up to which more records of a journey may arrive. SDKs export spans every
-/// 5 s, and a collector in between adds another batch delay.
-pub(crate) const SETTLE_NS: u64 = 10_000_000_000;
-/// Largest clock error that is assumed when the logs of a named callee lie outside of the calling
-/// span.
-pub(crate) const CLOCK_ERROR_MAX_NS: i64 = 60_000_000_000;
-/// A longer gap between the logs of a service that only logs starts a new inferred span, if the
-/// logs are within different calls.
-pub(crate) const VISIT_GAP_NS: i64 = 1_000_000_000;
-
-/// How many times more likely than all others a caller must be, to be shown as the caller.
-pub(crate) const DECIDED_BY: f64 = 2.0;
-/// Possible callers that are listed if the caller is uncertain.
-pub(crate) const CANDIDATES_MAX: usize = 16;
-/// How long after the end of a call the last log of the callee can be, before a clock error or
-/// another call is assumed. Loggers write on separate threads, and container runtimes record the
-/// time at which they read the log.
-pub(crate) const LATE_MAX_NS: i64 = 10_000_000;
-/// Largest assumed clock error of a service that no call names. Synchronized hosts differ by
-/// milliseconds. With a larger value, almost any call would match.
-pub(crate) const UNNAMED_CLOCK_ERROR_MAX_NS: i64 = 250_000_000;
-/// Calls that are compared with one inferred span that no call names: the last ones that started
-/// before it.
-pub(crate) const UNNAMED_CALLS_MAX: usize = 64;
-/// Lines and spans that are compared with an access line: so many before it and after it, of those
-/// with its name, those that name its service, and others.
-pub(crate) const ACCESS_NEARBY_MAX: usize = 32;
-/// The likeliest of them, among which its parent is chosen.
-pub(crate) const ACCESS_LINKS_MAX: usize = 32;
-/// How many traces with a lost context can follow each other.
-pub(crate) const LOST_CONTEXT_ROUNDS_MAX: usize = 8;
 
 /// Uncertain clocks of one journey for which other journeys are read.
 pub(crate) const UNCERTAIN_CLOCKS_MAX: usize = 6;
@@ -275,18 +190,10 @@ pub(crate) const TAIL_BACKFILL_MAX: usize = 10_000;
 pub(crate) const WHY_RECORDS_MAX: u64 = 120_000;
 
 const _: () = {
-    assert!(QUERY_TERMS_MAX < QUERY_BYTES_MAX, "a term is at least one byte and a blank");
-    assert!(
-        QUERY_PATTERNS_MAX * 2 * REGEX_BYTES_MAX <= 64 << 20,
-        "all patterns of a query together"
-    );
-    assert!(QUERY_DEPTH_MAX < 1_000, "the evaluation recurses as deep as the query");
-    assert!(HUB_IDS_MAX < CLOSE_IDS_MAX, "a hub is found before the ids run out");
     assert!(JOURNEYS_LIMIT_MAX <= SEARCH_LIMIT_MAX);
     assert!(TAIL_ROUND_RECORDS * 10 < TAIL_BEHIND_RECORDS_MAX, "one slow round is no gap");
     assert!(TAIL_BATCH_RECORDS as u64 * 10 < TAIL_BEHIND_RECORDS_MAX, "one slow batch is no gap");
     assert!(TAIL_BACKFILL_MAX <= SEARCH_LIMIT_MAX);
-    assert!(JOURNEY_WHOLE_MAX <= CLOSE_RECORDS_MAX);
     assert!(HISTOGRAM_BUCKETS <= HISTOGRAM_BUCKETS_MAX && VALUES <= VALUES_MAX);
     assert!(
         PATTERNS <= PATTERNS_MAX
@@ -294,7 +201,4 @@ const _: () = {
             && PATTERN_BUCKETS_MAX <= HISTOGRAM_BUCKETS_MAX
     );
     assert!(COMPARE_FIELDS <= COMPARE_FIELDS_MAX);
-    assert!(LATE_MAX_NS < UNNAMED_CLOCK_ERROR_MAX_NS);
-    assert!(VISIT_GAP_NS < CLOCK_ERROR_MAX_NS);
-    assert!(UNNAMED_CLOCK_ERROR_MAX_NS < CLOCK_ERROR_MAX_NS, "a name weighs more than time");
 };

@@ -13,14 +13,11 @@ mod format_page_tests;
 pub mod fuzzing;
 mod id_index;
 mod layout;
-pub mod line_forms;
 mod local_object_store;
 mod memtable;
 mod metadata;
 mod metrics;
-pub mod model;
 mod ownership;
-pub mod predicate;
 mod read;
 mod repair;
 mod retention;
@@ -32,6 +29,8 @@ mod store;
 mod thread_priority;
 pub mod varint;
 mod wal;
+
+pub use needle_model::{self as model, line_forms, predicate};
 
 pub use backup::{CopyCommand, CopyReport, DataLocation, copy_data};
 pub use catalog::RecordList;

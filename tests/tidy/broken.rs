@@ -12,7 +12,10 @@ fn repository(files: &[(&str, &str)]) -> Repository {
         "ingest/Cargo.toml",
         "query/Cargo.toml",
         "query/api/Cargo.toml",
+        "query/language/Cargo.toml",
         "query/sql/Cargo.toml",
+        "query/stitch/Cargo.toml",
+        "storage/model/Cargo.toml",
         "storage/Cargo.toml",
         "web/Cargo.toml",
     ]

@@ -12,8 +12,18 @@ use crate::source::{RustFile, is_test_file};
 type Imports = BTreeMap<String, BTreeMap<(String, String), String>>;
 
 /// The source folders of the checked crates.
-const CRATES: [&str; 7] =
-    ["src", "query/api/src", "query/sql/src", "ingest/src", "query/src", "storage/src", "web/src"];
+const CRATES: [&str; 10] = [
+    "src",
+    "query/api/src",
+    "query/language/src",
+    "query/sql/src",
+    "query/stitch/src",
+    "storage/model/src",
+    "ingest/src",
+    "query/src",
+    "storage/src",
+    "web/src",
+];
 
 /// A description of each cycle: the folder, and the imports that form the cycle.
 pub(crate) fn import_cycles(files: &[RustFile]) -> Vec<String> {

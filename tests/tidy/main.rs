@@ -16,21 +16,27 @@ use std::path::Path;
 use source::{RustFile, Text, is_test_file};
 
 /// Which crates each crate may use: `web -> query -> sql -> storage <- ingest`. The program joins
-/// them. Those that make, send or read answers also use `api`.
-const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
+/// them. Those that make, send or read answers also use `api`. `model`, `api`, `language` and
+/// `stitch` build without the store and DataFusion.
+const CRATE_DEPENDENCIES: [(&str, &[&str]); 10] = [
     ("src", &["api", "ingest", "query", "storage", "web"]),
     ("ingest", &["api", "storage"]),
-    // Before `query`, whose folder contains them.
-    ("api", &["storage"]),
-    ("sql", &["api", "storage"]),
-    ("query", &["api", "sql", "storage"]),
-    ("storage", &[]),
+    // Each stands before the crate whose folder contains it.
+    ("api", &["model"]),
+    ("language", &["api", "model"]),
+    ("stitch", &["api", "model"]),
+    ("sql", &["api", "language", "storage"]),
+    ("query", &["api", "language", "sql", "stitch", "storage"]),
+    ("model", &[]),
+    ("storage", &["model"]),
     ("web", &["api", "query"]),
 ];
 
 /// Libraries that only one crate of the workspace may use.
-const PRIVATE_LIBRARIES: [(&str, &[&str]); 2] =
-    [("storage", &["tantivy", "parquet", "rusqlite", "object_store"]), ("sql", &["datafusion"])];
+const PRIVATE_LIBRARIES: [(&str, &[&str]); 2] = [
+    ("storage", &["tantivy", "parquet", "rusqlite", "object_store", "tokio-postgres"]),
+    ("sql", &["datafusion"]),
+];
 
 /// Libraries whose types are passed between crates. Two versions of one would not be compatible.
 const ONE_VERSION: [&str; 7] =
@@ -526,7 +532,8 @@ fn is_crate(name: &str) -> bool {
 
 fn folder_of(crate_name: &str) -> String {
     match crate_name {
-        "api" | "sql" => format!("query/{crate_name}/"),
+        "api" | "language" | "sql" | "stitch" => format!("query/{crate_name}/"),
+        "model" => "storage/model/".to_owned(),
         _ => format!("{crate_name}/"),
     }
 }

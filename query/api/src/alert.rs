@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,6 +1,6 @@
 //! The statements, routes and models that services call.
 
-use needle_storage::model::labels;
+use needle_model::labels;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,6 +1,6 @@
 //! Answers for charts over time.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -1,6 +1,6 @@
 //! Says which data an answer has searched, and what is missing.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -53,13 +53,11 @@ pub struct CoveredTime {
     pub end: Option<UnixNanos>,
 }
 
-impl From<needle_storage::CoveredTime> for CoveredTime {
-    fn from(covered: needle_storage::CoveredTime) -> CoveredTime {
+impl From<needle_model::CoveredTime> for CoveredTime {
+    fn from(covered: needle_model::CoveredTime) -> CoveredTime {
         match covered {
-            needle_storage::CoveredTime::From(time) => CoveredTime { start: Some(time), end: None },
-            needle_storage::CoveredTime::Until(time) => {
-                CoveredTime { start: None, end: Some(time) }
-            }
+            needle_model::CoveredTime::From(time) => CoveredTime { start: Some(time), end: None },
+            needle_model::CoveredTime::Until(time) => CoveredTime { start: None, end: Some(time) },
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Says what a deletion or a change of the retention removes.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

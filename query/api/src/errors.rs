@@ -1,6 +1,6 @@
 //! Errors in groups.
 
-use needle_storage::model::{self, UnixNanos};
+use needle_model::{self as model, UnixNanos};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

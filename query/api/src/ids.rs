@@ -1,6 +1,6 @@
 //! Answers about ids.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,6 +1,6 @@
 //! The parts of a journey beside its nodes.
 
-use needle_storage::model::{SpanId, TraceId, UnixNanos};
+use needle_model::{SpanId, TraceId, UnixNanos};
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 

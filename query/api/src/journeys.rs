@@ -1,6 +1,6 @@
 //! Answers about several journeys.
 
-use needle_storage::model::{CanonicalId, UnixNanos};
+use needle_model::{CanonicalId, UnixNanos};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

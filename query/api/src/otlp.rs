@@ -3,7 +3,7 @@
 //! ids in hex, 64-bit integers as text, enumerations as numbers.
 
 use jiff::Timestamp;
-use needle_storage::model::ORIGINAL_KEY;
+use needle_model::ORIGINAL_KEY;
 use serde::de::Error as _;
 use serde_json::value::RawValue;
 use serde_json::{Error, Map, Value, json};

@@ -3,7 +3,7 @@
 //! `opentelemetry-instrumentation-openai-v2` (`utils.py`) sends `gen_ai.ROLE.message` for each
 //! message of a prompt, and `gen_ai.choice` with a `message` for each answer.
 
-use needle_storage::model::{Log, Value};
+use needle_model::{Log, Value};
 
 /// The role and the text of such an event: `user: Hello`. Calls of tools follow as JSON.
 pub fn prompt_text(log: &Log) -> Option<String> {

@@ -1,7 +1,8 @@
 //! Defines the JSON format of logs and spans. Absent single values are omitted.
 
-use needle_storage::model::labels::LabelSource;
-use needle_storage::{model, short_message};
+use needle_model as model;
+use needle_model::labels::LabelSource;
+use needle_model::templates::short_message;
 use serde::de::IgnoredAny;
 use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;

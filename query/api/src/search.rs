@@ -1,6 +1,6 @@
 //! Answers about the records that a query selects.
 
-use needle_storage::model;
+use needle_model as model;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,6 +1,6 @@
 //! Services and their calls.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;

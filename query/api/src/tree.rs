@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use needle_storage::model::{self, Span, SpanKind, StatusCode, UnixNanos};
+use needle_model::{self as model, Span, SpanKind, StatusCode, UnixNanos};
 use serde::{Serialize, Serializer};
 use utoipa::ToSchema;
 

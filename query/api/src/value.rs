@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use needle_storage::model::{self, Value};
+use needle_model::{self as model, Value};
 use serde::Serialize;
 use serde::ser::{SerializeMap, Serializer};
 use utoipa::ToSchema;

@@ -1,6 +1,6 @@
 //! The root causes of incidents.
 
-use needle_storage::model::UnixNanos;
+use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,5 +1,7 @@
 //! Sets the limits of statements and their scans.
 
+pub(crate) use needle_language::limits::{COMPUTED_BYTES_MAX, REGEX_BYTES_MAX};
+
 /// The names of the limits of memory, for messages.
 pub(crate) const MEMORY_LIMITS: &str = "--memory-limit, query.sql_memory_bytes_max";
 /// Length of an SQL statement.
@@ -36,8 +38,6 @@ pub(crate) const CANCEL_POLL_MS: u64 = 20;
 /// The stack on which steps are planned and run. DataFusion joins the expressions of all steps into
 /// one, and walks it recursively with up to 10 KiB for each level. Unused pages cost nothing.
 pub(crate) const STEPS_STACK_BYTES: usize = 32 << 20;
-/// Text that one function of a step makes of one batch of rows.
-pub(crate) const COMPUTED_BYTES_MAX: usize = 128 << 20;
 /// The fields of records that steps pass on at a time.
 pub(crate) const RECORD_ROWS_BYTES: usize = 1 << 20;
 /// Rows that `fill` makes, and buckets that one row counts in with `over`.
@@ -57,8 +57,6 @@ pub(crate) const RAREST_BOUNDS: [usize; 3] = [1 << 10, 1 << 15, 1 << 20];
 /// The work that finding a rare condition may cost for each journey that it saves, in checks for
 /// cancellation. A scan makes one for each batch and shard, and for every 256 rows that it tests.
 pub(crate) const RAREST_CHECKS_PER_RECORD: usize = 16;
-/// Size of one compiled regular expression, and of the cache for its search.
-pub const REGEX_BYTES_MAX: usize = 1 << 20;
 
 const _: () = assert!(
     SQL_SCANS_MAX * SCAN_THREADS_MAX < 512,

@@ -126,7 +126,7 @@ mod tests {
     use super::*;
     use crate::language::Query;
     use crate::response::{Scope, SearchRequest};
-    use crate::stitch::tests::builder::Shop;
+    use crate::stitch::test_records::Shop;
     use crate::tests::test_store::TestStore;
 
     /// One request of each of four services, among journeys that are none.

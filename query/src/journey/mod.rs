@@ -179,7 +179,7 @@ mod tests {
     use needle_storage::model::{Record, UnixNanos};
 
     use super::*;
-    use crate::stitch::tests::builder::{Shop, checkout, options, trace};
+    use crate::stitch::test_records::{Shop, checkout, options, trace};
 
     const SNAPSHOT: JourneySnapshot =
         JourneySnapshot { until: RecordId(1), now: UnixNanos(2), digest: 3 };

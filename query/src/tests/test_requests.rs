@@ -3,7 +3,7 @@
 use needle_storage::model::{Record, Severity, SpanKind, TraceId, Value};
 use needle_test_support::random::Random;
 
-use crate::stitch::tests::builder::{Shop, span_id};
+use crate::stitch::test_records::{Shop, span_id};
 
 /// Each record has one of these as its attribute `tag`, and its number as `n`.
 pub(crate) const TAGS: [&str; 4] = ["a", "b", "c", "rare"];

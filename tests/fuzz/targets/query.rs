@@ -185,7 +185,7 @@ fn matches(predicate: &Predicate) -> Vec<bool> {
 
 fn seeds() -> Vec<Vec<u8>> {
     let golden: Vec<serde_json::Value> =
-        serde_json::from_str(include_str!("../../../query/golden.json")).unwrap();
+        serde_json::from_str(include_str!("../../../query/language/golden.json")).unwrap();
     let golden =
         golden.iter().filter_map(|entry| Some(entry["query"].as_str()?.as_bytes().to_vec()));
     let examples = ["query", "pipe", "refused"].into_iter().flat_map(queries).map(Vec::from);

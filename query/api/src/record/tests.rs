@@ -1,4 +1,4 @@
-use needle_storage::model::{
+use needle_model::{
     CommonFields, Log, RecordId, Severity, Span, SpanEvent, SpanId, SpanKind, StatusCode, TraceId,
     UnixNanos, Value,
 };

@@ -5,10 +5,10 @@ mod compute;
 mod covered;
 mod journeys;
 mod pipeline;
-mod tree;
+
+use needle_language::tree;
 
 use self::compile::Planner;
-pub use self::compute::parsed_labels;
 pub(crate) use self::compute::{FoldFunction, OperationFunction};
 pub use self::covered::covered_time;
 pub use self::journeys::*;

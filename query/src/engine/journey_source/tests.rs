@@ -18,7 +18,7 @@ use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::response::{Journey, JourneySummary, Node};
 use crate::stitch::StitchOptions;
-use crate::stitch::tests::builder::{Shop, at, checkout, trace};
+use crate::stitch::test_records::{Shop, at, checkout, trace};
 use crate::tests::test_requests::requests;
 use crate::tests::test_store::{TestStore, texts};
 

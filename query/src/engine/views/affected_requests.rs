@@ -169,7 +169,7 @@ mod tests {
 
     use crate::language::Query;
     use crate::response::Scope;
-    use crate::stitch::tests::builder::Shop;
+    use crate::stitch::test_records::Shop;
     use crate::tests::test_store::TestStore;
 
     /// With 60 of each kind, the scan of root spans runs.

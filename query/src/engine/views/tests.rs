@@ -3,7 +3,7 @@ use needle_storage::model::{Severity, SpanKind, Tenant, Value};
 use super::service_change::ServiceChange;
 use crate::language::Query;
 use crate::response::{ContextRequest, ErrorsAnswer, JourneyRequest, Scope, ServiceSummary};
-use crate::stitch::tests::builder::{Shop, at};
+use crate::stitch::test_records::{Shop, at};
 use crate::tests::test_store::TestStore;
 
 const MINUTE_MS: i64 = 60_000;
@@ -194,7 +194,7 @@ fn the_lines_around_a_line_are_those_of_its_pod_also_within_one_millisecond() {
         };
         let answer = store.runtime.block_on(engine.context(&tenant, request)).unwrap()?;
         let lines =
-            answer.before.iter().chain(&answer.after).map(crate::stitch::tests::builder::body_of);
+            answer.before.iter().chain(&answer.after).map(crate::stitch::test_records::body_of);
         Some((Vec::from_iter(lines).join(", "), answer.more_before, answer.more_after))
     };
     assert_eq!(around(None, at(5)), Some(("line 2, line 6, line 8".to_owned(), true, false)));
@@ -308,7 +308,7 @@ fn a_plan_names_the_service_behind_the_one_in_the_query() {
 fn a_journey_is_compared_with_a_normal_one() {
     let store = requests();
     let (engine, tenant) = (store.engine(), Tenant::default());
-    let id = crate::stitch::tests::builder::trace(1).to_string();
+    let id = crate::stitch::test_records::trace(1).to_string();
     let request =
         JourneyRequest { id, inferred: true, corrected: false, limit: None, cursor: None };
     let diff =

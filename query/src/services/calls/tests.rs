@@ -3,7 +3,7 @@ use needle_storage::model::{Record, SpanKind, Tenant, Value};
 use crate::language::Query;
 use crate::limits::CALL_ENTRIES_MAX;
 use crate::response::{CallsAnswer, CallsRequest, PeerNaming, SearchRequest, ServicesRequest};
-use crate::stitch::tests::builder::Shop;
+use crate::stitch::test_records::Shop;
 use crate::tests::test_store::TestStore;
 
 fn statement(shop: &mut Shop, id: u64, parent: u64, text: &str) {

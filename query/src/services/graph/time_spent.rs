@@ -127,7 +127,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::stitch::tests::builder::{ODD_ROW_RANGES, Shop, odd_records, options, stitched_as};
+    use crate::stitch::test_records::{ODD_ROW_RANGES, Shop, odd_records, options, stitched_as};
 
     fn times_ms(shop: &Shop) -> Vec<(String, i64)> {
         let mut steps = Steps::default();

@@ -12,13 +12,13 @@ use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Decimal128Type, Field, Int64Type, TimeUnit};
 use datafusion::common::{DataFusionError, Result, ScalarValue};
 use memchr::memmem::Finder;
+use needle_language::label_parser::LabelWriter;
 use needle_storage::model::{Number, Scalar, ScalarBuilder, Unit};
 
 use super::arguments::{Argument, Arguments, MadeBytes};
 use super::arithmetic::{holds, identity, order, quantity_with_unit, sort_key};
 use super::calendar::Calendar;
 use super::functions::{self, LazyRegex, stream_labels};
-use super::label_parser::LabelWriter;
 use super::operation::{Operation, Reading};
 use super::text_format::{FieldWriter, members};
 use super::{by_columns, labels, text_functions};

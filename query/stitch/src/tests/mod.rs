@@ -1,0 +1,14 @@
+//! Tests of whole journeys: built by hand, collected from an index in memory, and stitched.
+
+mod access_lines;
+mod alternatives;
+mod annotations;
+mod clocks_and_paths;
+mod collecting;
+mod failures;
+mod joined_ids;
+mod labels;
+mod placing;
+mod properties;
+mod trees;
+mod weak_ids;

@@ -1,0 +1,70 @@
+//! Defines a record: times, ids, typed values, and the columns that store them.
+
+mod builders;
+mod column_specs;
+pub mod conventions;
+mod coverage;
+mod excluded_records;
+pub mod field_stats;
+pub mod id_terms;
+mod ids;
+pub mod labels;
+mod letter_variants;
+pub mod line_forms;
+mod number_column;
+pub mod predicate;
+mod record;
+mod record_batches;
+mod record_fields;
+pub mod record_place;
+mod scalar;
+mod schema;
+mod scripts;
+mod set_field;
+mod severity;
+pub mod templates;
+mod time;
+mod tokenizer;
+mod value;
+mod view;
+mod within;
+
+pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
+pub use column_specs::{
+    CONTINUES_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY,
+    STACK_TRACE_KEY, column,
+};
+pub(crate) use column_specs::{EXCEPTION_PREFIX, is_text_attribute, time_type};
+pub use column_specs::{attribute_column, attribute_key, dictionary_type};
+pub use coverage::SHARD_FAILURE;
+pub use coverage::{Coverage, CoveredTime, ReadError};
+pub use excluded_records::ExcludedRecords;
+pub use field_stats::FieldCounts;
+pub(crate) use ids::IdField;
+pub use ids::IdHash;
+pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
+pub use letter_variants::has_letter_variants;
+pub use letter_variants::with_usual_letters;
+pub use number_column::{NumberColumn, Numbers};
+pub use record::{
+    CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
+};
+pub use record_batches::record_batches;
+pub use record_place::RecordPlace;
+pub use scalar::{Number, Scalar, ScalarBuilder, Unit};
+pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
+pub use set_field::column_of_set_field;
+pub use severity::Severity;
+pub use time::UnixNanos;
+pub(crate) use tokenizer::{SplitText, has_ascii_phrase, has_ascii_word};
+pub use tokenizer::{ends_with_word, words, words_lowercase};
+pub use tokenizer::{
+    for_each_ascii_run, for_each_term, is_plain_text, runs_lowercase, terms_of_word,
+};
+pub use value::write_json_map;
+pub use value::{Attributes, ColumnValue, Value, ValueKind};
+pub use view::AttributeValues;
+pub use view::{AttributeColumn, DictionaryView, RecordReader, RecordsView};
+pub use within::Within;
+pub use within::{for_each_member, has_members};
+pub(crate) use within::{for_each_member_at, for_each_value_at, is_object_of};

@@ -1,0 +1,363 @@
+//! Selects the matching rows of a batch.
+
+use arrow::array::Array as _;
+
+use super::attributes::AttributeReader;
+use super::body_search::{bodies_with, has_other_texts, may_have_lines};
+use super::derived::DerivedReader;
+use super::evaluate::{
+    CachedIdTest, duration_holds, field_holds, form_holds, holds, resource_test_holds, word_holds,
+};
+use super::every_value::ValueSearch;
+use super::number_test::passing_numbers;
+use super::required_terms::RequiredTerms;
+use super::texts::some_text;
+use super::value_set::ValueSet;
+use super::within::{WithinReader, places_of};
+use super::word_search::{WordSet, WordSource, is_joined};
+use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
+use crate::{ColumnValue, DictionaryView, NumberColumn, RecordsView, ValueKind, attribute_column};
+
+/// The number of rows between two checks whether the query was cancelled.
+const ROWS_BETWEEN_CHECKS: usize = 256;
+
+/// The matching rows of a view, ascending; none if the query was cancelled.
+pub fn matching_rows(
+    predicate: &Predicate,
+    view: &RecordsView<'_>,
+    cancelled: &dyn Fn() -> bool,
+) -> Option<Vec<u32>> {
+    matching_among(predicate, view, (0..view.len() as u32).collect(), cancelled)
+}
+
+/// The matching ones among some rows of a view, ascending; none if the query was cancelled.
+pub fn matching_among(
+    predicate: &Predicate,
+    view: &RecordsView<'_>,
+    rows: Vec<u32>,
+    cancelled: &dyn Fn() -> bool,
+) -> Option<Vec<u32>> {
+    let rows = Selection { view, cancelled }.select(predicate, rows);
+    (!cancelled()).then_some(rows)
+}
+
+/// The matching rows of a view for each of several predicates, ascending. Predicates that require a
+/// word are only evaluated on rows with that word.
+pub fn matching_rows_of_each(predicates: &[&Predicate], view: &RecordsView<'_>) -> Vec<Vec<u32>> {
+    let selection = Selection { view, cancelled: &|| false };
+    let mut with_word =
+        RequiredTerms::of(predicates).map(|words| words.rows(view)).unwrap_or_default();
+    let select = |(at, predicate): (usize, &&Predicate)| match with_word.remove(&at) {
+        Some(rows) if rows.is_empty() => rows,
+        Some(rows) => selection.select(predicate, rows),
+        None => selection.select(predicate, (0..view.len() as u32).collect()),
+    };
+    predicates.iter().enumerate().map(select).collect()
+}
+
+/// Selects rows of a view, until the query is cancelled. After that the result is meaningless.
+struct Selection<'q, 'v> {
+    view: &'q RecordsView<'v>,
+    cancelled: &'q dyn Fn() -> bool,
+}
+
+impl Selection<'_, '_> {
+    /// The matching ones among `rows`. Conditions are evaluated one at a time, so that each column
+    /// is read once, and only for the rows that passed the previous conditions.
+    fn select(&self, predicate: &Predicate, rows: Vec<u32>) -> Vec<u32> {
+        let view = self.view;
+        match predicate {
+            Predicate::All => rows,
+            Predicate::And(all) => self.select_all(all, rows),
+            Predicate::Or(any) => self.select_any(&any.iter().collect::<Vec<_>>(), rows),
+            Predicate::Not(inner) => {
+                let hits = self.select(inner, rows.clone());
+                without(rows, &hits)
+            }
+            Predicate::Signal(signal) if view.signal == *signal => rows,
+            Predicate::Signal(_) => Vec::new(),
+            Predicate::Field { field, test } if field.keys().is_some() => {
+                self.select_attribute(field, &[test], rows)
+            }
+            Predicate::Field { field: Field::Derived(derived), test } => {
+                let texts = DerivedReader::new(*derived, view);
+                self.retain(rows, |row| texts.get(row).is_some_and(|it| word_holds(test, &it)))
+            }
+            Predicate::Field { field: Field::Duration, test } => {
+                let durations = DurationReader::new(view);
+                self.retain(rows, |row| {
+                    durations.get(row).is_some_and(|ns| duration_holds(test, ns))
+                })
+            }
+            Predicate::Field {
+                field: Field::Body,
+                test: FieldTest::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word))),
+            } if rows.len() > view.len() / 4 => {
+                match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
+                    Some(found) => self.keep(rows, |row| found[row]),
+                    None => self.retain(rows, |row| holds(predicate, view, row)),
+                }
+            }
+            Predicate::Field { field, test } => {
+                let passes =
+                    dictionary_of(field, view).map(|texts| (texts, passing(texts, field, test)));
+                self.retain(rows, |row| {
+                    let known = passes
+                        .as_ref()
+                        .and_then(|(texts, passes)| texts.code(row).map(|code| passes[code]));
+                    known.unwrap_or_else(|| field_holds(field, test, view, row))
+                })
+            }
+            Predicate::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word)))
+                if rows.len() > view.len() / 4 =>
+            {
+                let found = bodies_with(view, word, matches!(test, TextTest::Word(_)));
+                let is_complete = found.is_some() && !has_other_texts(view);
+                self.retain(rows, |row| {
+                    found.as_ref().is_some_and(|found| found[row])
+                        || (!is_complete && holds(predicate, view, row))
+                })
+            }
+            Predicate::Text(TextTest::Regex(regex))
+                if rows.len() > view.len() / 4 && !may_have_lines(view) =>
+            {
+                self.retain(rows, |row| {
+                    view.body(row)
+                        .or_else(|| view.name(row))
+                        .is_some_and(|text| regex.is_match(text))
+                })
+            }
+            Predicate::AnyValue(test) => {
+                let mut search = ValueSearch::new(test, view);
+                self.retain(rows, |row| search.holds(row))
+            }
+            Predicate::Id(test) => {
+                let mut requests = CachedIdTest { test, last: None };
+                self.retain(rows, |row| requests.id_holds(view, row))
+            }
+            _ => self.retain(rows, |row| holds(predicate, view, row)),
+        }
+    }
+
+    /// All conditions must match; negated ones are evaluated together.
+    fn select_all(&self, all: &[Predicate], rows: Vec<u32>) -> Vec<u32> {
+        let unwanted = |predicate: &&Predicate| matches!(predicate, Predicate::Not(_));
+        let rows = all
+            .iter()
+            .filter(|inner| !unwanted(inner))
+            .fold(rows, |rows, inner| self.select(inner, rows));
+        let removed = all
+            .iter()
+            .filter_map(
+                |inner| if let Predicate::Not(removed) = inner { Some(&**removed) } else { None },
+            )
+            .collect::<Vec<_>>();
+        if removed.is_empty() {
+            return rows;
+        }
+        let hits = self.select_any(&removed, rows.clone());
+        without(rows, &hits)
+    }
+
+    /// One condition must match. Word tests are evaluated together, the others one at a time on the
+    /// remaining rows.
+    fn select_any(&self, any: &[&Predicate], mut rows: Vec<u32>) -> Vec<u32> {
+        let (mut found, mut left) = (Vec::new(), any.to_vec());
+        for among in [WordSource::Texts, WordSource::Body] {
+            let Some(words) = WordSet::of(&left, among) else { continue };
+            let hits = self.retain(rows.clone(), |row| match among {
+                WordSource::Texts => some_text(self.view, row, |text| words.are_in(text)),
+                WordSource::Body => self.view.body(row).is_some_and(|body| words.are_in(body)),
+            });
+            rows = without(rows, &hits);
+            found.extend(hits);
+            left.retain(|inner| !is_joined(inner, among));
+        }
+        let mut left = left.as_slice();
+        while let Some(first) = left.first().filter(|_| !rows.is_empty() && !(self.cancelled)()) {
+            // `user.id:(1 OR 2 OR 3)`: the value is read once.
+            let alike = left
+                .iter()
+                .map_while(|other| test_of_same_attribute(first, other))
+                .collect::<Vec<_>>();
+            let hits = match first {
+                Predicate::Field { field, .. } if !alike.is_empty() => {
+                    self.select_attribute(field, &alike, rows.clone())
+                }
+                other => self.select(other, rows.clone()),
+            };
+            left = &left[alike.len().max(1)..];
+            rows = without(rows, &hits);
+            found.extend(hits);
+        }
+        found.sort_unstable();
+        found
+    }
+
+    /// The rows whose attribute passes one of the tests. A resource is parsed once, however many
+    /// rows share it.
+    fn select_attribute(&self, field: &Field, tests: &[&FieldTest], rows: Vec<u32>) -> Vec<u32> {
+        let (view, keys) = (self.view, field.keys().unwrap_or_default());
+        match field {
+            Field::Anywhere(_) => return self.select_anywhere(keys, tests, rows),
+            Field::Within(within, _) => {
+                let Some(reader) = WithinReader::new(*within, keys, view) else {
+                    return Vec::new();
+                };
+                let mut by_code = Vec::new();
+                return self.retain(rows, |row| reader.holds(row, tests, &mut by_code));
+            }
+            _ => {}
+        }
+        if let [test] = tests
+            && let Some(column) = numbers_of(field, view)
+            && let Some(passing) = passing_numbers(test, &column)
+        {
+            return self.keep(rows, |row| passing.value(row));
+        }
+        let wanted = ValueSet::of(tests);
+        let passes = dictionary_of(field, view).map(|texts| {
+            let holds = |text| wanted.holds(ColumnValue::Text(ValueKind::String, text));
+            (
+                texts,
+                texts.values().iter().map(|text| text.is_some_and(holds)).collect::<Vec<bool>>(),
+            )
+        });
+        let mut by_resource = vec![None; view.resource().map_or(0, |resources| resources.texts())];
+        let mut resource_holds = |row: usize| {
+            let resources = view.resource()?;
+            let code = resources.code(row)?;
+            let is_any = || {
+                tests
+                    .iter()
+                    .any(|test| resource_test_holds(keys, test, resources.values().value(code)))
+            };
+            Some(*by_resource[code].get_or_insert_with(is_any))
+        };
+        let attributes = AttributeReader::new(keys.iter().map(String::as_str), view);
+        self.retain(rows, |row| {
+            if let Some((texts, passes)) = &passes
+                && let Some(code) = texts.code(row)
+            {
+                return passes[code];
+            }
+            let own = if matches!(field, Field::Resource(_)) { None } else { attributes.get(row) };
+            match own {
+                Some(value) => wanted.holds(value),
+                None => {
+                    !matches!(field, Field::Attribute(_)) && resource_holds(row).unwrap_or(false)
+                }
+            }
+        })
+    }
+
+    /// The rows with a value in any part of the record that passes one of the tests.
+    fn select_anywhere(
+        &self,
+        keys: &[String],
+        tests: &[&FieldTest],
+        mut rows: Vec<u32>,
+    ) -> Vec<u32> {
+        let mut found = Vec::new();
+        let may_hold = |place: &Field| match place {
+            Field::Within(within, _) => WithinReader::new(*within, keys, self.view).is_some(),
+            _ => true,
+        };
+        let places: Vec<Field> = places_of(keys).filter(may_hold).collect();
+        if let [place] = places.as_slice() {
+            return self.select_attribute(place, tests, rows);
+        }
+        for place in places {
+            let hits = self.select_attribute(&place, tests, rows.clone());
+            rows = without(rows, &hits);
+            found.extend(hits);
+        }
+        found.sort_unstable();
+        found
+    }
+
+    /// The same as `retain` for results that are known. The loop has no branch, because they are
+    /// not predictable.
+    fn keep(&self, mut rows: Vec<u32>, holds: impl Fn(usize) -> bool) -> Vec<u32> {
+        // Callers bound their work by the number of checks.
+        if (0..rows.len()).step_by(ROWS_BETWEEN_CHECKS).any(|_| (self.cancelled)()) {
+            return Vec::new();
+        }
+        let mut count = 0;
+        for at in 0..rows.len() {
+            let row = rows[at];
+            rows[count] = row;
+            count += usize::from(holds(row as usize));
+        }
+        rows.truncate(count);
+        rows
+    }
+
+    fn retain(&self, mut rows: Vec<u32>, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
+        let (mut rows_read, mut cancelled) = (0, false);
+        rows.retain(|row| {
+            if rows_read % ROWS_BETWEEN_CHECKS == 0 {
+                cancelled = cancelled || (self.cancelled)();
+            }
+            rows_read += 1;
+            !cancelled && holds(*row as usize)
+        });
+        rows
+    }
+}
+
+/// Removes the rows in `removed` from `rows`.
+pub fn without(rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
+    if removed.is_empty() {
+        return rows;
+    }
+    let mut removed = removed.iter().copied().peekable();
+    let mut stays = |row: &u32| {
+        while removed.next_if(|other| other < row).is_some() {}
+        removed.peek() != Some(row)
+    };
+    rows.into_iter().filter(|row| stays(row)).collect()
+}
+
+/// The test of a condition, if it is on the same attribute as the first.
+fn test_of_same_attribute<'p>(first: &Predicate, other: &'p Predicate) -> Option<&'p FieldTest> {
+    match (first, other) {
+        (Predicate::Field { field, .. }, Predicate::Field { field: same, test })
+            if field.keys().is_some() && field == same =>
+        {
+            Some(test)
+        }
+        _ => None,
+    }
+}
+
+/// The dictionary column that alone determines a field for all rows with a value in it.
+fn dictionary_of<'a>(field: &Field, view: &RecordsView<'a>) -> Option<DictionaryView<'a>> {
+    match field {
+        Field::Service => view.services(),
+        Field::LineForm => view.line_forms(),
+        Field::SeverityText => view.severity_texts(),
+        // The first key that a row has determines the value.
+        Field::Attribute(keys) | Field::Any(keys) => {
+            let first = keys.first()?;
+            view.attribute_columns().iter().find(|column| column.key == first)?.dictionary()
+        }
+        _ => None,
+    }
+}
+
+/// The column of numbers that has the value of a field for every row with one.
+fn numbers_of(field: &Field, view: &RecordsView<'_>) -> Option<NumberColumn> {
+    let (Field::Attribute(keys) | Field::Any(keys)) = field else { return None };
+    let array = view.array(&attribute_column(keys.first()?))?;
+    let has_other_places = keys.len() > 1
+        || view.may_have_other_attributes()
+        || matches!(field, Field::Any(_)) && view.resource().is_some();
+    (array.null_count() == 0 || !has_other_places).then(|| NumberColumn::of(array))?
+}
+
+/// For each text of a dictionary, whether it passes the test.
+fn passing(texts: DictionaryView<'_>, field: &Field, test: &FieldTest) -> Vec<bool> {
+    let holds = if *field == Field::LineForm { form_holds } else { word_holds };
+    texts.values().iter().map(|text| text.is_some_and(|text| holds(test, text))).collect()
+}

@@ -1,0 +1,130 @@
+//! Cuts the head that a logger writes before each message: its time, level, name and ids.
+//!
+//! The body of an OTLP log is stored as it was sent, so it may still have all of these.
+
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use crate::CommonFields;
+
+const LEVELS: &str = "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
+
+/// A time, a date, a level, or a logger with its line.
+static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(&format!(r"^\[?(?:\d\d:\d\d:\d\d|\d{{4}}-\d\d-\d\d|(?:{LEVELS})\b|\S+\.\S+#\d+$)"))
+        .expect("a constant expression")
+});
+
+/// A head without ids: times and levels, a process between them, and a logger after them.
+static PLAIN_HEAD: LazyLock<Regex> = LazyLock::new(|| {
+    let time = r"\[?(?:\d{4}[-/]\d\d[-/]\d\d[T ]|[A-Z][a-z]{2} +\d+ )?\d\d:\d\d:\d\d[!-~]*";
+    // `Error reading` begins a sentence.
+    let level = format!(r"(?:{LEVELS}|(?i:{LEVELS}):|\[(?i:{LEVELS})\]:?)");
+    let logger = r"[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?";
+    let part = format!(r"{time}[ \t]+\[?\d+\]?[ \t]+{level}|{time}|{level}");
+    Regex::new(&format!(r"(?-u:^(?:(?:{part})[ \t]+)+(?:{logger}[ \t]+)?)"))
+        .expect("a constant expression")
+});
+
+/// Of a head before its ids.
+const WORDS_MAX: usize = 8;
+
+/// The message of a record without the head that repeats its fields.
+pub fn short_message(record: &CommonFields, message: &str) -> String {
+    let ids = [record.trace_id.map(|id| id.to_string()), record.span_id.map(|id| id.to_string())];
+    let has_id =
+        |part: &str| ids.iter().flatten().chain(&record.request_ids).any(|id| part.contains(id));
+    let line = unwrapped(message);
+    let text = without_head(line.trim_end(), has_id);
+    PLAIN_HEAD.find(text).map_or(text, |head| &text[head.end()..]).to_owned()
+}
+
+/// The line within a record of Docker's `json-file` driver, or else the message.
+pub fn unwrapped(message: &str) -> Cow<'_, str> {
+    let line = message.strip_prefix("{\"log\":").and_then(|rest| {
+        serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
+    });
+    line.map_or(Cow::Borrowed(message), Cow::Owned)
+}
+
+/// A message without the ids at its start: `[req-7 ann] text`, `10:00:00 INFO TraceID: 7 text`.
+/// `has_id` gets what stands in brackets, or a word with its label.
+pub fn without_head(message: &str, has_id: impl Fn(&str) -> bool) -> &str {
+    let mut text = message.trim_start();
+    let mut rest = text;
+    for number in 0..WORDS_MAX {
+        let Some((word, after)) = rest.split_once([' ', '\t']) else { break };
+        let is_name = number > 0 && !word.chars().all(char::is_alphabetic);
+        if after_ids(rest, &has_id).is_some() {
+            text = rest;
+            break;
+        } else if !is_name && !FIRST_WORD.is_match(word) {
+            break;
+        }
+        rest = after.trim_start();
+    }
+    while let Some(rest) = after_ids(text, &has_id) {
+        text = rest;
+    }
+    text
+}
+
+/// The text behind the ids with which it begins, if there is any.
+fn after_ids(text: &str, has_id: impl Fn(&str) -> bool) -> Option<&str> {
+    let end = if text.starts_with('[') {
+        text.find(']')? + 1
+    } else {
+        let first = text.find(' ')?;
+        if text[..first].ends_with(':') { first + 1 + text[first + 1..].find(' ')? } else { first }
+    };
+    Some(text[end..].trim_start()).filter(|rest| !rest.is_empty() && has_id(&text[..end]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_message_lacks_what_the_fields_of_its_record_say() {
+        let record = CommonFields {
+            request_ids: vec!["req-1f3a".to_owned()],
+            span_id: crate::SpanId::from_hex("00f067aa0ba902b7"),
+            ..Default::default()
+        };
+        for (message, expected) in [
+            ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi [req-1f3a 113d - -] GET /v2", "GET /v2"),
+            ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi started", "started"),
+            (r#"{"log":"ERROR: \"a\" full\n","stream":"stderr"}"#, "\"a\" full"),
+            ("[warn] disk full", "disk full"),
+            ("May  6 12:00:00 12 items reserved", "12 items reserved"),
+            ("[req-1f3a - -] 12 items reserved", "12 items reserved"),
+            ("SpanID: 00f067aa0ba902b7 [get] found", "[get] found"),
+            ("16:51:24 INFO u.Users#48 SpanID: 00f067aa0ba902b7 found", "found"),
+            ("user_id=7 signed in", "user_id=7 signed in"),
+            ("Error reading the file", "Error reading the file"),
+            ("charge [a] booked", "charge [a] booked"),
+            ("[req-other] booked", "[req-other] booked"),
+            ("2020-05-06 12:00:00 ", "2020-05-06 12:00:00"),
+        ] {
+            assert_eq!(short_message(&record, message), expected);
+        }
+    }
+
+    #[test]
+    fn only_a_head_with_ids_is_cut() {
+        for (message, expected) in [
+            ("[req-7 ann - -] [disk 1] full", "[disk 1] full"),
+            ("RequestID: req-7 id=req-7 paid", "paid"),
+            ("error: no card for req-7", "error: no card for req-7"),
+            ("16:53:05.402 ERROR a.Pay#69 TraceID: req-7 declined", "declined"),
+            ("a.Pay#69 TraceID: req-7 declined", "declined"),
+            ("2026-12-18 01:12:03 77 WARNING nova.api [req-7 -] slow", "slow"),
+            ("ERROR order req-7 failed", "ERROR order req-7 failed"),
+            ("[req-7]", "[req-7]"),
+        ] {
+            assert_eq!(without_head(message, |part| part.contains("req-7")), expected);
+        }
+    }
+}
