@@ -29,6 +29,7 @@ DEV_COMMIT = NEEDLE_COMMIT=dev
 DEV = $(DEV_COMMIT) RUSTC_WORKSPACE_WRAPPER=$(shell clippy-driver --version >/dev/null 2>&1 && echo clippy-driver)
 DEV_PROGRAM = $(TARGET_DIR)/debug/needle
 RUNNER = $(DEV) CARGO="$(CARGO)" SEED=$(SEED) PROPTEST_RNG_SEED=$(SEED) python3 -u tests/runner
+TOOLCHAIN = CARGO="$(CARGO)" sh tests/toolchain.sh
 SELECTION = $(ONLY) $(if $(IN),--suite $(IN))
 WITH_DATA = INTEROP_DATA="$$(realpath -m "$(DATA)")"
 
@@ -39,9 +40,11 @@ run: build ## a small shop of services with the UI on http://127.0.0.1:7117
 	"$(DEV_PROGRAM)" demo
 
 build: ## the program for the demo and the tests, in target/debug
+	@$(TOOLCHAIN) rust node cc
 	$(DEV) $(CARGO) build --locked
 
 install: ## the program, its manual pages and completions; PREFIX=/usr/local DESTDIR= PROFILE=release
+	@$(TOOLCHAIN) rust node cc c++ perl
 	$(CARGO) build --locked --profile $(PROFILE)
 	sh deploy/install.sh "$(TARGET_DIR)/$(PROFILE)/needle" "$(DESTDIR)$(PREFIX)"
 
@@ -55,7 +58,7 @@ lint: system-tools ## formatters, linters and type checkers
 check: lint ## the same, with the rules of the code and the unit tests
 	$(DEV) $(CARGO) test --workspace --lib --test tidy
 
-test: system-tools ## lints and tests; installs what is missing; IN=storage or IN=e2e builds and runs one suite, ONLY=text selects Rust tests by name, SEED=7 other records
+test: system-tools ## lints and tests; installs or skips what is missing; IN=storage or IN=e2e builds and runs one suite, ONLY=text selects Rust tests by name, SEED=7 other records
 	@$(RUNNER) test $(SELECTION)
 
 # Each day has another seed.
@@ -89,7 +92,7 @@ record-real-app: ## saves what that shop exports in tests/real_app/recording, fo
 	@sh tests/tools.sh interop
 	@sh tests/real_app/with-packages.sh tests/real_app/record.py
 
-record-release: system-tools ## saves the files and answers of a released program in tests/compat; PROGRAM=file
+record-release: tools ## saves the files and answers of a released program in tests/compat; PROGRAM=file
 	@python3 tests/compat/record.py $(if $(PROGRAM),"$(PROGRAM)",$(error give the released program: PROGRAM=file))
 
 docs: tools ## generates the pages of settings and metrics, the sample settings, OpenAPI and the license notices
@@ -218,12 +221,13 @@ readers: build ## old and new DuckDB, pyarrow, pandas, Polars and Spark read new
 stitch-accuracy: ## accuracy of journeys on generated requests; REQUESTS=1500 SEED=1, SHOW=3 prints the first differences
 	@REQUESTS=$(or $(REQUESTS),1500) SEED=$(SEED) SHOW=$(SHOW) $(DEV) $(CARGO) test --workspace --test stitch_accuracy -- --include-ignored --nocapture --test-threads 1
 
-tools: ## installs what the tests need: Python with venv, Node.js, Chromium, nginx, PostgreSQL, PgBouncer, an S3 server
+tools: system-tools ## installs all that the tests need; without root, it names the command for missing system packages
 	sh tests/tools.sh
 
-# The runner itself needs Python.
+# What the build and the runner need. As root on Debian, also the packages of the tests.
 .PHONY: system-tools
 system-tools:
+	@$(TOOLCHAIN) --install rust node cc c++ perl python
 	@sh tests/tools.sh system
 
 ui: ## installs, checks, tests and builds the browser UI

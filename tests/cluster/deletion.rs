@@ -42,7 +42,7 @@ impl Deployment for ThreeNodes {
 }
 
 #[test]
-fn what_disappears_is_what_the_preview_counted() {
+fn what_disappears_from_a_cluster_is_what_the_preview_counted() {
     let cluster = Cluster::on_files();
     check_law(&mut ThreeNodes { nodes: vec![cluster.node("all")], cluster }, 2);
 }

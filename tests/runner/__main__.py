@@ -1,6 +1,6 @@
 """Runs the steps of `make lint`, `make test`, `make soak` or `make interop`.
 
-At the end it prints the slowest tests, the skipped ones, and the time of each step.
+At the end it prints the times of the tests and steps, and what it has skipped.
 """
 
 import argparse
@@ -9,36 +9,19 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from pathlib import Path
 
 import cargo
 import needs
 import suites
+from report import Report
 
-SLOWEST_TESTS = 20
 BUILD = "Rust build and Clippy"
+RUST_FORMAT = "Rust format"
+PYTHON_LINTS = "Python types and lints"
+STEP_NEEDS = {RUST_FORMAT: "rustfmt", PYTHON_LINTS: "venv"}
 
 Step = tuple[str, Callable[[], object]]
-
-
-@dataclass
-class Report:
-    step_seconds: dict[str, float] = field(default_factory=dict)
-    test_seconds: dict[str, float] = field(default_factory=dict)
-    skipped: dict[str, list[str]] = field(default_factory=dict)
-
-    def show(self) -> None:
-        slowest = sorted(self.test_seconds.items(), key=lambda test: -test[1])
-        if slowest:
-            show_times("Slowest tests", dict(slowest[:SLOWEST_TESTS]))
-        for reason, tests in self.skipped.items():
-            print(f"\nSkipped ({reason})", *tests, sep="\n  ")
-        show_times("Steps", {**self.step_seconds, "total": sum(self.step_seconds.values())})
-
-
-def show_times(title: str, seconds: dict[str, float]) -> None:
-    print(f"\n{title}", *(f"{spent:8.1f} s  {name}" for name, spent in seconds.items()), sep="\n")
 
 
 def command(*words: str) -> Callable[[], None]:
@@ -49,12 +32,28 @@ def command(*words: str) -> Callable[[], None]:
     return run
 
 
+def possible_steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> list[Step]:
+    """Returns the steps that this machine can run, and fails if a required need is missing."""
+    selection = needs.select(goal, suite.folders, only)
+    if not needs.is_met("Clippy"):
+        selection.report_missing("Rust lints", ["Clippy"])
+    possible = []
+    for name, run in steps(goal, suite, only, report):
+        if name in STEP_NEEDS and not needs.is_met(STEP_NEEDS[name]):
+            selection.report_missing(name, [STEP_NEEDS[name]])
+        else:
+            possible.append((name, run))
+
+    report.skipped = selection.skipped
+    report.missing = selection.missing
+    if required := sorted(filter(needs.is_required, selection.missing)):
+        sys.exit(f"\nerror: with CI or NO_SKIPS set, the tests need {', '.join(required)}")
+    return possible
+
+
 def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> list[Step]:
     def rust_tests() -> None:
         selection = needs.select(goal, suite.folders)
-        for reason, tests in selection.skipped.items():
-            if named := [test for test in tests if not only or any(it in test for it in only)]:
-                report.skipped[reason] = named
         cargo.test(suite.arguments, [*selection.arguments, *only], report.test_seconds)
 
     tools = ("tools", command("sh", "tests/tools.sh", "test" if goal == "soak" else goal))
@@ -75,9 +74,8 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
         return [tools, build, tests, readers, loggers, application, packages, deployments]
     lint: list[Step] = [
         tools,
-        ("Rust format", command(*cargo.CARGO, "fmt", "--all", "--check")),
-        ("needs of the tests", lambda: needs.marked_tests(suite.folders)),
-        ("Python types and lints", command("sh", "tests/lint-python.sh")),
+        (RUST_FORMAT, command(*cargo.CARGO, "fmt", "--all", "--check")),
+        (PYTHON_LINTS, command("sh", "tests/lint-python.sh")),
         ("UI types and lints", command("npm", "--prefix", "web/ui", "run", "check")),
         ("license notices", command("python3", "deploy/licenses/generate.py", "--check")),
         build,
@@ -86,6 +84,7 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
         return lint
     return [
         *lint,
+        ("tests of the runner", command("python3", "tests/runner/test_needs.py")),
         ("UI tests", command("npm", "--prefix", "web/ui", "test")),
         ("Rust doc tests", command(*cargo.CARGO, "test", "--workspace", "--locked", "--doc")),
         tests,
@@ -137,7 +136,7 @@ def main() -> None:
     suite = suites.named(arguments.suite) if arguments.suite else suites.ALL
     report = Report()
     try:
-        for name, run in steps(arguments.goal, suite, arguments.only, report):
+        for name, run in possible_steps(arguments.goal, suite, arguments.only, report):
             print(f"\n== {name}")
             start = time.monotonic()
             try:

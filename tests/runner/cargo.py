@@ -50,11 +50,9 @@ def build_release() -> str:
 def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
     """Builds, and yields the name and the configuration of each crate.
 
-    The Makefile makes Clippy the compiler. A warning is a failure only with the version of CI,
-    because each release of Clippy has new lints.
+    The Makefile makes Clippy the compiler, if it is installed. A warning is a failure only with the
+    version of CI, because each release of Clippy has new lints.
     """
-    if "clippy" not in os.environ.get("RUSTC_WORKSPACE_WRAPPER", ""):
-        raise StepError("Clippy is missing: run `rustup component add clippy`")
     # A library and its unit tests give the same message. Cargo repeats those of an earlier build.
     messages = set()
     for line in lines([*CARGO, *arguments, "--locked", "--message-format=json"]):
@@ -66,7 +64,7 @@ def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
         elif event["reason"] == "compiler-message" and event["message"]["rendered"] not in messages:
             messages.add(event["message"]["rendered"])
             print(event["message"]["rendered"], end="")
-    if messages:
+    if messages and "clippy" in os.environ.get("RUSTC_WORKSPACE_WRAPPER", ""):
         pinned = TOOLCHAIN_FILE.read_text(encoding="utf-8").strip()
         # As in `clippy 0.1.95 (59807616e1 2026-04-14)`.
         version = subprocess.check_output(["clippy-driver", "--version"], text=True)

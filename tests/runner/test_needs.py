@@ -1,0 +1,176 @@
+"""Tests what `make` does where programs are missing, with a PATH that has only stand-ins."""
+
+import json
+import os
+import re
+import runpy
+import shutil
+import subprocess
+import tempfile
+import unittest
+from contextlib import redirect_stdout
+from io import StringIO
+from pathlib import Path
+from unittest.mock import patch
+
+import rust_sources
+import system_packages
+from report import Report
+
+
+class Machine(unittest.TestCase):
+    """Has a current toolchain, and a user who is not root."""
+
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("make", "sed", "sh"):
+            (self.folder / name).symlink_to(shutil.which(name) or name)
+        self.enterContext(patch.dict(os.environ, {"PATH": str(self.folder)}, clear=True))
+        self.user = self.enterContext(patch("os.geteuid", return_value=1000))
+        self.output = self.enterContext(redirect_stdout(StringIO()))
+
+        for name in ("apt-get", "c++", "cc", "npm", "perl", "rustup"):
+            self.provide(name)
+        self.provide("id", "1000")
+        self.provide("cargo", "cargo 1.200.0-nightly (f2d3ce0bd 2026-03-21)")
+        self.provide("node", "v24.0.0")
+        self.provide("python3", "Python 3.11.2")
+
+    def provide(self, name: str, output: str = "") -> None:
+        program = self.folder / name
+        program.write_text(f'#!/bin/sh\necho "{name} $*" >>"$PATH/calls"\nprintf "{output}"\n')
+        program.chmod(0o755)
+
+    def remove(self, *names: str) -> None:
+        for name in names:
+            (self.folder / name).unlink()
+
+    def calls(self) -> str:
+        calls = self.folder / "calls"
+        return calls.read_text() if calls.exists() else ""
+
+
+class Toolchain(Machine):
+    def errors(self, goal: str) -> str:
+        done = subprocess.run(["make", goal], capture_output=True, text=True, check=False)
+        errors = "\n".join(re.findall("^error: (.*)", done.stderr, re.MULTILINE))
+        assert bool(done.returncode) == bool(errors), done.stderr
+        return errors
+
+    def test_debian_12_gets_a_sentence_each_before_any_build_or_install(self) -> None:
+        self.provide("cargo", "cargo 1.65.0")
+        self.provide("node", "v18.20.4")
+        self.provide("id", "0")
+        self.remove("rustup", "python3")
+        for goal in ("run", "build", "install", "test"):
+            rust, node = self.errors(goal).splitlines()
+            assert rust.endswith("found 1.65: install it from https://rustup.rs")
+            assert "found 18.20: install it" in node
+        assert not re.search("cargo build|apt-get", self.calls())
+
+    def test_missing_programs_are_named(self) -> None:
+        self.remove("cargo", "node", "cc")
+        assert re.match("(?s).*Rust.*none.*Node.js.*none.*C compiler", self.errors("build"))
+
+    def test_the_demo_needs_no_python_perl_or_cxx(self) -> None:
+        self.remove("python3", "perl", "c++")
+        assert not self.errors("build")
+        assert "cargo build" in self.calls()
+
+    def test_the_versions_of_node_are_those_of_vite(self) -> None:
+        lock = json.loads(Path("web/ui/package-lock.json").read_bytes())
+        assert lock["packages"]["node_modules/vite"]["engines"]["node"] == "^20.19.0 || >=22.12.0"
+        for version in ("20.18", "20.19", "21.7", "22.11", "22.12"):
+            self.provide("node", f"v{version}.0")
+            assert bool(self.errors("build")) != (version in ("20.19", "22.12")), version
+
+    def test_root_gets_node_from_apt_only_if_that_is_recent(self) -> None:
+        self.provide("id", "0")
+        self.remove("node")
+        for version in ("18.20.4", "20.19.2"):
+            self.provide("apt-cache", f"nodejs:\n  Candidate: {version}+dfsg-1")
+            self.errors("test")
+            assert ("nodejs npm" in self.calls()) == (version == "20.19.2")
+
+
+class Runner(Machine):
+    def lack(self, *missing: str) -> None:
+        self.enterContext(patch("needs.is_met", lambda need: need not in missing))
+
+    def make_test(self) -> None:
+        self.remove("sh")
+        for name in ("sh", "cargo", "python3"):
+            self.provide(name)
+        self.enterContext(
+            patch("cargo.test", lambda _, words, __: subprocess.call(["cargo", *words]))
+        )
+        self.enterContext(patch("cargo.CARGO", ["cargo"]))
+        self.enterContext(patch("cargo.build_with_program"))
+        self.enterContext(patch("sys.argv", ["runner", "test"]))
+        runpy.run_path("tests/runner/__main__.py", run_name="__main__")
+
+    def test_the_rest_runs_and_the_last_line_installs_what_is_missing(self) -> None:
+        self.lack("PostgreSQL", "PgBouncer", "venv", "Clippy", "rustfmt", "FUSE", "libssl")
+        self.make_test()
+        assert "--skip a_cluster_answers_as_one_machine" in self.calls()
+        assert "--skip long_output_goes_through_the_pager" not in self.calls()
+        assert not re.search("cargo fmt|lint-python", self.calls())
+        assert " tests of cluster (needs PostgreSQL)" in self.output.getvalue()
+        assert self.output.getvalue().endswith(
+            "  sudo apt-get update && sudo apt-get install --no-install-recommends "
+            "postgresql pgbouncer python3-venv && rustup component add clippy rustfmt\n"
+        )
+
+    def test_a_required_need_fails_before_any_other_step(self) -> None:
+        for variable, need in (("CI", "nginx"), ("CI", "Clippy"), ("NO_SKIPS", "FUSE")):
+            self.lack(need)
+            failure = self.assertRaisesRegex(SystemExit, need)  # noqa: PT027
+            with patch.dict(os.environ, {variable: "1"}), failure:
+                self.make_test()
+        assert not self.calls()
+
+    def test_ci_needs_neither_root_nor_what_only_saves_time(self) -> None:
+        os.environ["CI"] = "1"
+        self.lack("FUSE", "libssl", "pkg-config")
+        system_packages.require("test")
+        self.make_test()
+        assert "To install" not in self.output.getvalue()
+
+    def test_only_root_installs_and_only_for_its_goal(self) -> None:
+        self.lack("nginx", "libssl", "Redis", "systemd", "Clippy")
+        system_packages.install("test")
+        assert not self.calls()
+        self.user.return_value = 0
+        system_packages.install("test")
+        assert self.calls().endswith("--no-install-recommends libssl-dev nginx\n")
+
+
+class Sources(unittest.TestCase):
+    def test_a_test_has_the_needs_of_the_functions_that_it_calls(self) -> None:
+        source = (
+            '#[test]\n#[ignore = "needs soak"]\nfn a() {\n    filled();\n}\n'
+            "#[test]\nfn b() {\n    Cluster::on_files();\n}\n"
+            "fn filled() {\n    Cluster::start();\n}\n"
+        )
+        tests = rust_sources.tests_in(Path("tests/cluster/x.rs"), source)
+        assert [test.needs for test in tests] == [("soak", "PostgreSQL", "venv"), ("PostgreSQL",)]
+
+    def test_each_use_matches_a_test(self) -> None:
+        tests = rust_sources.tests_below(Path("tests"))
+        for use in rust_sources.USES:
+            below = [test for test in tests if test.path.is_relative_to(use.path)]
+            assert any(use.need in test.needs for test in below), use
+
+    def test_the_time_of_browser_tests_counts_apart(self) -> None:
+        seconds = {
+            "needle::e2e ui::the_ui_works_behind_nginx_below_a_path": 8.0,
+            "needle::e2e ui::the_built_ui_fits_its_budget": 4.0,
+            "needle::e2e search::words": 2.0,
+            "needle-storage wal::tests::words": 1.0,
+        }
+        sums = Report(test_seconds=seconds).suite_seconds()
+        assert sums == {"e2e in a browser": 8, "e2e": 6, "storage": 1}
+
+
+if __name__ == "__main__":
+    unittest.main()
