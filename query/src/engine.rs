@@ -33,6 +33,7 @@ mod views;
 mod visible;
 mod why;
 
+use std::any::Any;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -421,6 +422,14 @@ impl QueryEngine {
 
 /// Runs work that blocks where it holds up no request. A panic in it goes on in the caller.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let done = blocking_boxed(Box::new(|| Box::new(work()))).await;
+    *done.downcast().expect("the work returns this type")
+}
+
+/// Runs work of any type, so that tokio's task is compiled once and not for each caller.
+async fn blocking_boxed(
+    work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+) -> Box<dyn Any + Send> {
     match tokio::task::spawn_blocking(work).await.map_err(|error| error.try_into_panic()) {
         Ok(done) => done,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),

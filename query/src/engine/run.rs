@@ -1,9 +1,12 @@
 //! Runs a query on a blocking thread, within the budget of all queries.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::{ReadError, StoreSettings};
 
@@ -80,6 +83,27 @@ impl QueryEngine {
         tenant: &Tenant,
         query: impl Fn(QueryContext) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, QueryError> {
+        let query = move |context| query(context).map(|answer| Box::new(answer) as AnyAnswer);
+        let answer = self.run_boxed(kind, tenant, Box::new(query)).await?;
+        Ok(*answer.downcast().expect("the query returns this type"))
+    }
+
+    /// Boxes the future too, so that other crates do not compile it again.
+    fn run_boxed<'a>(
+        &'a self,
+        kind: &'static str,
+        tenant: &'a Tenant,
+        query: AnyQuery,
+    ) -> BoxFuture<'a, Result<AnyAnswer, QueryError>> {
+        self.run_within_budget(kind, tenant, query).boxed()
+    }
+
+    async fn run_within_budget(
+        &self,
+        kind: &'static str,
+        tenant: &Tenant,
+        query: AnyQuery,
+    ) -> Result<AnyAnswer, QueryError> {
         let cancel_on_drop = CancelOnDrop::default();
         let began = Instant::now();
         let mut run = Box::new(Run {
@@ -116,18 +140,22 @@ impl QueryEngine {
     }
 }
 
+/// A query of any type. A generic one would compile a task of tokio for each kind of query.
+type AnyQuery = Box<dyn Fn(QueryContext) -> Result<AnyAnswer, QueryError> + Send>;
+type AnyAnswer = Box<dyn Any + Send>;
+
 /// A query that can begin several times.
-struct Run<Q> {
+struct Run {
     engine: QueryEngine,
     kind: &'static str,
     tenant: Tenant,
     cancelled: Arc<AtomicBool>,
     began: Instant,
-    query: Q,
+    query: AnyQuery,
 }
 
-impl<T, Q: Fn(QueryContext) -> Result<T, QueryError>> Run<Q> {
-    fn once(&self, grant: Grant) -> (Result<T, QueryError>, RunEnd) {
+impl Run {
+    fn once(&self, grant: Grant) -> (Result<AnyAnswer, QueryError>, RunEnd) {
         let Run { engine, kind, tenant, cancelled, .. } = self;
         let _running = engine.metrics.begin();
         let memory = QueryMemory::new(&engine.budget, grant);
@@ -200,8 +228,6 @@ impl Drop for CancelOnDrop {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
-
     use super::*;
     use crate::engine::budget::{Budget, BudgetGauges};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use futures::future::{join, try_join_all};
+use futures::future::{LocalBoxFuture, join, try_join_all};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::error::Elapsed;
@@ -259,6 +259,27 @@ impl Connection {
     }
 }
 
+/// The statements of a transaction. They take the connection, and return it.
+type BoxedWork<'w> =
+    Box<dyn FnOnce(Connection) -> LocalBoxFuture<'w, Result<Connection, CallError>> + 'w>;
+
+/// Passes `work` to `run` without its type, and returns its result. Otherwise the code around a
+/// transaction would be compiled for each of about 100 callers.
+fn with_boxed<T>(
+    work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    run: impl FnOnce(BoxedWork<'_>) -> Result<(), CallError>,
+) -> Result<T, CallError> {
+    let mut result = None;
+    let slot = &mut result;
+    run(Box::new(move |mut connection| {
+        Box::pin(async move {
+            *slot = Some(work(&mut connection).await?);
+            Ok(connection)
+        })
+    }))?;
+    Ok(result.expect("a transaction commits only after its work"))
+}
+
 fn no_head() -> CallError {
     CallError::Refused("the catalog has lost its first row".to_owned())
 }
@@ -342,6 +363,10 @@ impl Database {
         timeout: Duration,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
+        with_boxed(work, |work| self.run_within(timeout, work))
+    }
+
+    fn run_within(&self, timeout: Duration, work: BoxedWork<'_>) -> Result<(), CallError> {
         self.wait(timeout, self.run(BEGIN, work))
     }
 
@@ -365,6 +390,10 @@ impl Database {
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
     ) -> Result<T, CallError> {
+        with_boxed(work, |work| self.run_on_snapshot(work))
+    }
+
+    fn run_on_snapshot(&self, work: BoxedWork<'_>) -> Result<(), CallError> {
         self.finish(CALL_TIMEOUT, async {
             let mut call = pin!(self.run(BEGIN_SNAPSHOT, work));
             loop {
@@ -400,20 +429,16 @@ impl Database {
         Ok(())
     }
 
-    async fn run<T>(
-        &self,
-        begin: &str,
-        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
-    ) -> Result<T, CallError> {
+    async fn run(&self, begin: &str, work: BoxedWork<'_>) -> Result<(), CallError> {
         let seen = self.seen.list();
-        let (mut connection, begun) = self.begin(&format!("{begin}; {SETTINGS}"), &seen).await?;
-        let result = work(&mut connection).await?;
+        let (connection, begun) = self.begin(&format!("{begin}; {SETTINGS}"), &seen).await?;
+        let connection = work(connection).await?;
         let ended = match connection.committed {
             Some(head) => head,
             None => connection.head_between("", &[], "commit").await?.0,
         };
         self.end(connection, &seen, Head { is_lost: begun.is_lost, ..ended });
-        Ok(result)
+        Ok(())
     }
 
     /// Takes a connection and runs the first statements. If the catalog lacks a commit that this
