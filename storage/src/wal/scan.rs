@@ -123,7 +123,7 @@ impl ScanPosition {
                 self.last = self.last.max(frame.sequence);
                 Some(ScannedRegion::Frame(frame))
             }
-            FrameReadResult::Blank if self.bytes[from..].iter().all(|byte| *byte == 0) => None,
+            FrameReadResult::Blank if is_all_zeros(&self.bytes[from..]) => None,
             FrameReadResult::Blank | FrameReadResult::Damaged => {
                 match next_frame(&self.bytes, from, self.last) {
                     Some(next) => {
@@ -149,4 +149,10 @@ pub(super) fn next_frame(bytes: &Bytes, from: usize, last: SeqNo) -> Option<usiz
         }
         at += 1;
     }
+}
+
+/// Checks a page at a time, because the unwritten end of a file has megabytes.
+fn is_all_zeros(bytes: &[u8]) -> bool {
+    static ZEROS: [u8; 4_096] = [0; 4_096];
+    bytes.chunks(ZEROS.len()).all(|page| ZEROS.starts_with(page))
 }
