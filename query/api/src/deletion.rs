@@ -29,7 +29,7 @@ pub struct DeleteAnswer {
     pub newest: Option<UnixNanos>,
     /// In a dry run of a condition: the different texts that matched, the most frequent first.
     pub texts: Vec<MatchedText>,
-    /// Whether more texts matched than `texts` has.
+    /// Whether the records that the dry run has read have more texts than `texts`.
     pub has_more_texts: bool,
     /// Number of the tenant's dead letters that go with the records, also in a dry run.
     pub dead_letters: u64,

@@ -122,7 +122,8 @@ pub(super) fn of_folder(
     let gap = (first.0..).zip(frames.keys()).find(|(expected, found)| found.0 != *expected);
     if gap.is_some() || !postponed.damaged.is_empty() {
         return Err(OpenError::Log(
-            "frames of the log are missing: retry, or run `needle check`".to_owned(),
+            "frames of the log are missing: run `needle flush` and retry, or run `needle check`"
+                .to_owned(),
         ));
     }
     for file in postponed.frames {

@@ -104,7 +104,7 @@ impl Store {
     pub async fn delete_dead_letters(&self, letters: Vec<DeadLetter>) -> Result<(), String> {
         self.blocking(move |store| {
             dead_letter::delete(&store.shard_writer.objects, &letters).map_err(|error| {
-                format!("the records are deleted, but not the dead letters: {error}")
+                format!("the records are deleted, but not the dead letters: {error}; remove them by hand")
             })
         })
         .await
