@@ -392,7 +392,7 @@ fn the_query_selects_requests_and_not_their_outcome() {
 fn the_queries_of_a_cause_stay_within_the_query() {
     // Only the span of `web` names the customer.
     let change = failing("bank", 502, |it| it.minute > 90.0 && it.customer < 4);
-    let mut records = shop::records(1, &|_| 20.0, &change);
+    let mut records = shop::records(1, &|_| 10.0, &change);
     for record in &mut records {
         if let Record::Span(span) = record
             && span.common.service != "web"

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     fn any_values() -> impl Strategy<Value = Vec<f64>> {
-        let of = |value: BoxedStrategy<f64>| prop::collection::vec(value, 1..300);
+        let of = |value: BoxedStrategy<f64>| prop::collection::vec(value, 1..5 * RUN_VALUES);
         prop_oneof![
             of((-3..3_i8).prop_map(f64::from).boxed()),
             of(any::<i64>().prop_map(|number| number as f64).boxed()),
