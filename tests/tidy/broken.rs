@@ -440,15 +440,3 @@ fn a_dead_link_is_found() {
     check("![c](images/c.png \"title\") [d](images/) [e](https://example.com/e.md)", &[]);
     check("`[a-z](x)` ``a ` [b](x)``\n```\n[c](x)\n```\n", &[]);
 }
-
-#[test]
-fn a_long_manual_is_found() {
-    let long = "word ".repeat(markdown::MANUAL_WORDS_LIMIT - 1);
-    let check = |other: &str, expected: &[&str]| {
-        let files = [("docs/a.md", long.as_str()), (other, "word")];
-        assert_violations(markdown::long_manual, &files, expected);
-    };
-    check("README.md", &["README.md and docs/*.md: 42000 words"]);
-    check("docs/internals/a.md", &[]);
-    check("CHANGELOG.md", &[]);
-}

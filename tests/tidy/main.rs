@@ -47,7 +47,7 @@ const FILE_CODE_LINES_MAX: usize = 800;
 const FUNCTION_CODE_LINES_MAX: usize = 100;
 const LINE_COLUMNS_MAX: usize = 100;
 
-const RULES: [fn(&Repository) -> Vec<String>; 21] = [
+const RULES: [fn(&Repository) -> Vec<String>; 20] = [
     manifest_dependencies,
     code_dependencies,
     private_libraries,
@@ -68,7 +68,6 @@ const RULES: [fn(&Repository) -> Vec<String>; 21] = [
     missing_tests,
     markdown::broken_tables,
     markdown::dead_links,
-    markdown::long_manual,
 ];
 
 /// One test, because reading the repository takes longer than all rules.

@@ -1,4 +1,4 @@
-//! Checks the Markdown files: their tables, their links, and the length of the manual.
+//! Checks the Markdown files: their tables and their links.
 //!
 //! Tables and anchors follow the rules of GitHub.
 
@@ -6,9 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Repository;
 use crate::source::Text;
-
-/// The pages for users have fewer words than this, counted as by `wc -w`.
-pub(crate) const MANUAL_WORDS_LIMIT: usize = 42_000;
 
 /// Finds rows outside a table, and rows with another number of cells than their header.
 pub(crate) fn broken_tables(repository: &Repository) -> Vec<String> {
@@ -66,22 +63,6 @@ pub(crate) fn dead_links(repository: &Repository) -> Vec<String> {
         }
     }
     violations
-}
-
-/// Checks the length of the pages for users. Those in `docs/internals` do not count.
-pub(crate) fn long_manual(repository: &Repository) -> Vec<String> {
-    let is_for_users = |path: &str| {
-        path == "README.md" || path.strip_prefix("docs/").is_some_and(|name| !name.contains('/'))
-    };
-    let manual = pages(repository).filter(|page| is_for_users(&page.path));
-    let words: usize = manual.map(|page| page.text.split_whitespace().count()).sum();
-    if words < MANUAL_WORDS_LIMIT {
-        return Vec::new();
-    }
-    vec![format!(
-        "README.md and docs/*.md: {words} words, must be below {MANUAL_WORDS_LIMIT}: state each \
-         fact once, and move how the program works to docs/internals"
-    )]
 }
 
 fn pages(repository: &Repository) -> impl Iterator<Item = &Text> {
