@@ -26,7 +26,10 @@ export PYTHONDONTWRITEBYTECODE = 1
 # because `cargo clippy` would check all dependencies a second time. With the name of
 # the real commit, each commit would rebuild the program.
 DEV_COMMIT = NEEDLE_COMMIT=dev
-DEV = $(DEV_COMMIT) RUSTC_WORKSPACE_WRAPPER=$(shell clippy-driver --version >/dev/null 2>&1 && echo clippy-driver)
+DEV = $(DEV_COMMIT) OPENSSL_NO_VENDOR=$(OPENSSL_NO_VENDOR) RUSTC_WORKSPACE_WRAPPER=$(shell clippy-driver --version >/dev/null 2>&1 && echo clippy-driver)
+# The tests link the system's OpenSSL, which saves its build. Packages must contain their own.
+OPENSSL_NO_VENDOR ?= $(shell pkg-config --exists openssl 2>/dev/null && echo 1 || echo 0)
+interop test-deploy test-packages: OPENSSL_NO_VENDOR = 0
 DEV_PROGRAM = $(TARGET_DIR)/debug/needle
 RUNNER = $(DEV) CARGO="$(CARGO)" SEED=$(SEED) PROPTEST_RNG_SEED=$(SEED) python3 -u tests/runner
 TOOLCHAIN = CARGO="$(CARGO)" sh tests/toolchain.sh
@@ -36,11 +39,13 @@ WITH_DATA = INTEROP_DATA="$$(realpath -m "$(DATA)")"
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-run: build ## a small shop of services with the UI on http://127.0.0.1:7117
+run: ## a small shop of services with the UI on http://127.0.0.1:7117
+	@$(TOOLCHAIN) rust node cc
+	$(DEV) $(CARGO) build --locked --no-default-features --features ui
 	"$(DEV_PROGRAM)" demo
 
-build: ## the program for the demo and the tests, in target/debug
-	@$(TOOLCHAIN) rust node cc
+build: ## the program of the tests, in target/debug; unlike that of `make run`, it has Kafka
+	@$(TOOLCHAIN) rust node cc c++ perl
 	$(DEV) $(CARGO) build --locked
 
 install: ## the program, its manual pages and completions; PREFIX=/usr/local DESTDIR= PROFILE=release

@@ -112,7 +112,7 @@ fn date_back() -> io::Result<()> {
 }
 
 fn require_node() -> Result<(), String> {
-    let way_out = "install it, or build with `--no-default-features` to leave the UI out";
+    let way_out = "install it, or leave the UI out with `--no-default-features --features kafka`";
     let (major, minor) = NODE_MIN;
     let output = Command::new("node").arg("--version").output().map_err(|_| {
         format!(

@@ -2,6 +2,7 @@
 //! cluster, the node that has claimed the alerts evaluates them.
 
 mod alerts;
+#[cfg_attr(not(feature = "kafka"), path = "without_kafka.rs")]
 mod kafka;
 
 pub(crate) use alerts::{AlertJob, RuleFile};

@@ -11,8 +11,8 @@ profile="${PROFILE:-release}"
 set -- build --profile "$profile" --example guided --workspace --features needle-fuzz/guided
 # Each comparison of the program calls libFuzzer.
 set -- "$@" --config "profile.$profile.package.libfuzzer-sys.opt-level=3"
-for package in needle needle-api needle-ingest needle-query needle-sql needle-storage needle-web \
-    needle-fuzz; do
+for package in needle needle-api needle-ingest needle-language needle-model needle-query \
+    needle-sql needle-stitch needle-storage needle-web needle-fuzz; do
     set -- "$@" --config "profile.$profile.package.$package.overflow-checks=true"
 done
 RUSTC_WORKSPACE_WRAPPER="$PWD/tests/fuzz/instrument.sh" $cargo "$@"

@@ -62,7 +62,7 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
         return production_steps(report)
     if only or suite != suites.ALL:
         return [tools, (BUILD, lambda: cargo.build(suite.arguments)), tests]
-    build = (BUILD, lambda: cargo.build_with_program(suite.arguments))
+    build = (BUILD, lambda: cargo.build_with_demo(suite.arguments))
     if goal == "soak":
         return [tools, build, tests, *benchmark_steps(report), *production_steps(report)]
     if goal == "interop":
@@ -71,7 +71,8 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
         application = ("real application", command("make", "test-real-app"))
         packages = ("packages", command("make", "test-packages"))
         deployments = ("deployments", command("make", "test-deploy"))
-        return [tools, build, tests, readers, loggers, application, packages, deployments]
+        kafka = ("Kafka with our OpenSSL", command("make", "test", "IN=e2e", "ONLY=kafka_access"))
+        return [tools, build, tests, kafka, readers, loggers, application, packages, deployments]
     lint: list[Step] = [
         tools,
         (RUST_FORMAT, command(*cargo.CARGO, "fmt", "--all", "--check")),

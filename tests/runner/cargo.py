@@ -14,6 +14,8 @@ from pathlib import Path
 CARGO = shlex.split(os.environ.get("CARGO", "cargo"))
 # The version of Rust that CI installs.
 TOOLCHAIN_FILE = Path(".config/ci-toolchain")
+# As in the target `run` of the Makefile.
+DEMO_FEATURES = ["--no-default-features", "--features=ui"]
 # As in `PASS [   1.234s] (  7/900) needle::e2e search::words`.
 NEXTEST_RESULT = re.compile(r" *(?:PASS|LEAK|FAIL|TIMEOUT) \[ *([\d.]+)s\] (?:\(.*?\) )?(.+)")
 LIBTEST_RESULT = re.compile(r"test \S+ .*\.\.\. (ok|FAILED)")
@@ -28,27 +30,31 @@ def build(targets: list[str]) -> set[str]:
     return {configuration for _, configuration in artifacts("test", "--no-run", *targets)}
 
 
-def build_with_program(targets: list[str]) -> None:
-    """Builds test programs, and checks that `make run` needs no other build of any crate."""
+def build_with_demo(targets: list[str]) -> None:
+    """Builds test programs and the program of `make run`, which must share all dependencies."""
     for_tests = build(targets)
-    for name, configuration in artifacts("build"):
-        if configuration not in for_tests:
+    for folder, configuration in artifacts("build", *DEMO_FEATURES):
+        if configuration not in for_tests and not folder.samefile("."):
             raise StepError(
-                f"`make run` and `make test` build {name} differently: "
+                f"`make run` and `make test` build {folder.name} differently: "
                 "add it to the dependencies of the program, with the features that the tests use"
             )
+
+    # Both programs have the same path. Cargo links that of the tests again, and compiles nothing.
+    build(targets)
 
 
 def build_release() -> str:
     """Builds the program as `make install` does, and returns its path."""
-    plain = ["env", "-u", "RUSTC_WORKSPACE_WRAPPER", "-u", "NEEDLE_COMMIT", *CARGO]
+    plain = ["env", "-u", "RUSTC_WORKSPACE_WRAPPER", "-u", "NEEDLE_COMMIT"]
+    plain += ["-u", "OPENSSL_NO_VENDOR", *CARGO]
     options = ["--release", "--locked", "--message-format=json-render-diagnostics"]
     events = [json.loads(line) for line in lines([*plain, "build", *options])]
     return next(str(event["executable"]) for event in events if event.get("executable"))
 
 
-def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
-    """Builds, and yields the name and the configuration of each crate.
+def artifacts(*arguments: str) -> Iterator[tuple[Path, str]]:
+    """Builds, and yields the folder and the configuration of each crate.
 
     The Makefile makes Clippy the compiler, if it is installed. A warning is a failure only with the
     version of CI, because each release of Clippy has new lints.
@@ -60,7 +66,7 @@ def artifacts(*arguments: str) -> Iterator[tuple[str, str]]:
         if event["reason"] == "compiler-artifact":
             # The file names differ, because only `cargo build` links libraries out of `deps`.
             configuration = [event[key] for key in ("package_id", "target", "features", "profile")]
-            yield event["target"]["name"], json.dumps(configuration)
+            yield Path(event["manifest_path"]).parent, json.dumps(configuration)
         elif event["reason"] == "compiler-message" and event["message"]["rendered"] not in messages:
             messages.add(event["message"]["rendered"])
             print(event["message"]["rendered"], end="")

@@ -105,7 +105,7 @@ class Runner(Machine):
             patch("cargo.test", lambda _, words, __: subprocess.call(["cargo", *words]))
         )
         self.enterContext(patch("cargo.CARGO", ["cargo"]))
-        self.enterContext(patch("cargo.build_with_program"))
+        self.enterContext(patch("cargo.build_with_demo"))
         self.enterContext(patch("sys.argv", ["runner", "test"]))
         runpy.run_path("tests/runner/__main__.py", run_name="__main__")
 
