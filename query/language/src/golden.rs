@@ -1,4 +1,4 @@
-//! Checks the parser against `query/language/golden.json`: a list of queries with their meanings or errors.
+//! Checks the parser against `query/language/golden.json`: queries with their meanings or errors.
 //! An entry also says which words the results highlight (`marks`), and how a condition is added if
 //! writing it at the end would change the meaning (`with`).
 
