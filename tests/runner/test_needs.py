@@ -51,8 +51,8 @@ class Machine(unittest.TestCase):
 
 
 class Toolchain(Machine):
-    def errors(self, goal: str) -> str:
-        done = subprocess.run(["make", goal], capture_output=True, text=True, check=False)
+    def errors(self, *arguments: str) -> str:
+        done = subprocess.run(["make", *arguments], capture_output=True, text=True, check=False)
         errors = "\n".join(re.findall("^error: (.*)", done.stderr, re.MULTILINE))
         assert bool(done.returncode) == bool(errors), done.stderr
         return errors
@@ -74,8 +74,9 @@ class Toolchain(Machine):
 
     def test_the_demo_needs_no_python_perl_or_cxx(self) -> None:
         self.remove("python3", "perl", "c++")
-        assert not self.errors("build")
-        assert "cargo build" in self.calls()
+        self.provide("needle")
+        assert not self.errors("run", f"DEV_PROGRAM={self.folder}/needle")
+        assert re.search("cargo build .*--no-default-features.*\nneedle demo", self.calls())
 
     def test_the_versions_of_node_are_those_of_vite(self) -> None:
         lock = json.loads(Path("web/ui/package-lock.json").read_bytes())
