@@ -9,9 +9,9 @@ pub(crate) mod test_store;
 
 use needle_storage::predicate::Predicate;
 
-use crate::language::{LanguageError, Query};
+use crate::{Query, QueryError};
 
 /// Parses the filter of a query.
-pub(crate) fn parse(query: &str) -> Result<Predicate, LanguageError> {
-    Ok(Query::read(query)?.filter)
+pub(crate) fn parse(query: &str) -> Result<Predicate, QueryError> {
+    Ok(Query::parse(query)?.filter)
 }
