@@ -1,12 +1,12 @@
 //! Tells what the steps of a query do, so that a route can choose how to read their records, and a
 //! client how to show them.
 
-use crate::tree::{AggregateFunction, Expression, Function, Output, Part, Relation, Step};
 use jiff::tz::TimeZone;
 use needle_model::predicate::{Facet, Field, FieldTest, Predicate};
 
 use super::query::Query;
 use crate::query_error::QueryError;
+use crate::tree::{AggregateFunction, Expression, Function, Output, Part, Relation, Step};
 
 /// The buckets of a table that has a row for each of them with records.
 #[derive(Clone, Debug)]

@@ -1,12 +1,12 @@
 //! Resolves field names: which parts of a record a name refers to, including its alternative names.
 
-use crate::tree::StoredField;
 use indexmap::IndexSet;
 use needle_model::conventions::{self, Convention, SAME_ATTRIBUTE};
 use needle_model::labels::Derived;
-use needle_model::predicate::TableColumn;
-use needle_model::predicate::{Facet, Field, IdKind, Predicate};
+use needle_model::predicate::{Facet, Field, IdKind, Predicate, TableColumn};
 use needle_model::{ORIGINAL_KEY, Signal, Within};
+
+use crate::tree::StoredField;
 
 /// The name for a log as it was sent: its original, or else its message. A new name of a field
 /// begins with `needle.`, because any other may be the key of an attribute in a saved query.

@@ -43,25 +43,22 @@ mod tests;
 pub use describe::{describe, describe_with};
 pub use effects::TimeSeries;
 pub use error::{LanguageError, nearest};
-pub use fields::is_field_name;
-pub use fields::{LABEL, STATEMENT_PATTERN, TARGET};
 pub use fields::{
-    NAMES, code_beside_status, facet, fallback_keys, has_other_meaning, is_attribute,
-    is_beside_status, is_fallback, is_on_status_of_logs, places,
+    LABEL, NAMES, STATEMENT_PATTERN, TARGET, code_beside_status, facet, fallback_keys,
+    has_other_meaning, is_attribute, is_beside_status, is_fallback, is_field_name,
+    is_on_status_of_logs, places,
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
 pub use meaning::background_calls;
 pub use mentions::{Mention, mentions};
-pub use query::Query;
-pub use query::in_query;
+pub use query::{Query, in_query};
 pub use result_table::{Cell, ResultTable};
 pub use traceql::{
     AttributeScope, ExemplarTargets, SpanAttribute, TempoExemplar, TempoSeries, TraceQl,
 };
 pub use values::{LEVELS, interval_ns, lowercase_words};
-pub use writing::listed;
-pub use writing::{condition_text, quoted_text, regex_text};
+pub use writing::{condition_text, listed, quoted_text, regex_text};
 pub use zone::zone_of;
 
 /// The filter of a query.

@@ -1,11 +1,10 @@
 //! Finds the ids that a query asks for, and the words that may be ids.
 
-use needle_model::predicate::{IdKind, IdTest};
+use needle_model::predicate::{IdKind, IdTest, pasted_ids};
 
 use super::fields::{self, Target};
 use super::habits::{self, Kind};
 use super::token::{Operator, SearchText};
-use needle_model::predicate::pasted_ids;
 
 /// A text in a query that is an id, or that is one if records carry it.
 #[derive(Clone, Debug)]

@@ -2,13 +2,12 @@
 //! what a line mentions.
 
 use needle_model::conventions::{Convention, HOST, KUBERNETES, KubernetesName, NAMESPACE, POD};
-use needle_model::predicate::{Field, FieldTest, Predicate};
+use needle_model::predicate::{Field, FieldTest, Predicate, RecordFilter};
 use needle_model::{ENVELOPE_SUFFIX, SENDER_KEY};
 
 use super::error::nearest;
 use super::fields::{self, NAMES, OF_PROCESS};
 use super::query::Query;
-use needle_model::predicate::RecordFilter;
 
 impl Query {
     /// Parses the filter of a reader.

@@ -1,6 +1,5 @@
 //! Parses tokens by recursive descent: a query is an OR of ANDs of terms.
 
-use crate::tree::{Condition, Expression};
 use needle_model::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
 
 use super::error::{LanguageError, shown};
@@ -11,6 +10,7 @@ use super::meaning::meaning;
 use super::progress::Progress;
 use super::token::{Operator, SearchText, Token};
 use super::values::{Operand, bare_predicate, compile, in_every_value, quoted_predicate};
+use crate::tree::{Condition, Expression};
 
 pub(super) struct Parser<'a> {
     lexer: Lexer<'a>,

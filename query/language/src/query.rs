@@ -1,6 +1,5 @@
 //! Holds a parsed query, which is what the engine takes.
 
-use crate::tree::{Condition, Step};
 use needle_model::predicate::Predicate;
 
 use super::error::{LanguageError, within_limit};
@@ -8,6 +7,7 @@ use super::progress::Progress;
 use super::translation::Translation;
 use super::{parser, steps};
 use crate::query_error::QueryError;
+use crate::tree::{Condition, Step};
 
 /// A parsed query. The default matches everything.
 #[derive(Clone, Debug)]

@@ -1,7 +1,6 @@
 //! The errors of queries.
 
-use needle_model::ReadError;
-use needle_model::UnixNanos;
+use needle_model::{ReadError, UnixNanos};
 
 /// Why a query failed.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -1,14 +1,13 @@
 //! Derives other queries from one that makes a table: for the records of a row, and for the same
 //! table in many windows of time.
 
-use crate::tree::{AggregateFunction, Aggregation, Condition, Expression, Function, Output, Step};
-use needle_model::predicate::{Comparison, FieldTest, Predicate};
-
 use needle_api::ColumnRole;
+use needle_model::predicate::{Comparison, FieldTest, Predicate};
 
 use super::describe::roles;
 use super::query::Query;
 use super::writing::{listed, quoted_text};
+use crate::tree::{AggregateFunction, Aggregation, Condition, Expression, Function, Output, Step};
 
 impl Query {
     /// What each column of the table is.

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 pub use needle_model::line_forms::ERROR_LABEL;
-use needle_model::predicate::{ColumnPredicate, RecordColumn, TableColumn};
-use needle_model::predicate::{Comparison, Facet, Field, FieldTest, Predicate};
+use needle_model::predicate::{
+    ColumnPredicate, Comparison, Facet, Field, FieldTest, Predicate, RecordColumn, TableColumn,
+};
 use needle_model::{Scalar, Within};
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,8 @@
 //! Parses values: numbers, durations, times, levels, wildcards and regular expressions.
 
 use needle_model::predicate::{
-    self, Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, duration_ns,
+    self, Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
+    duration_ns, pasted_ids,
 };
 use needle_model::{Severity, UnixNanos, conventions, ends_with_word, words_lowercase};
 use regex::{Regex, RegexBuilder};
@@ -11,7 +12,6 @@ use super::fields::{self, KINDS, STATUSES, Target};
 use super::letter_variants::in_both_spellings;
 use super::token::{Operator, SearchText};
 use crate::limits::REGEX_BYTES_MAX;
-use needle_model::predicate::pasted_ids;
 
 /// The names of the levels, from the lowest.
 pub const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "fatal"];

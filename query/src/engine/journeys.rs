@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use needle_sql::steps::Seeds;
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
-use needle_storage::predicate::{IdKind, Predicate};
+use needle_storage::predicate::{IdKind, Predicate, pasted_ids};
 
 use super::QueryEngine;
 use super::context::QueryContext;
@@ -29,7 +29,6 @@ use crate::rollups::reader::Reader;
 use crate::search;
 use crate::services::requests::served_by_spans;
 use crate::stitch::StitchOptions;
-use needle_storage::predicate::pasted_ids;
 
 impl QueryEngine {
     /// A page of the journey of an id, or `None` if no record carries the id.

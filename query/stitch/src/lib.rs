@@ -81,11 +81,10 @@ use std::sync::Arc;
 use needle_model::{CanonicalId, RecordId, TraceId, UnixNanos};
 
 pub use collect::{
-    CollectedRecords, LOG_KEYS, RecordBits, RecordRef, RecordVisitor, SESSION_KEYS, SPAN_KEYS,
-    SourceInterner, access_lines, collect_beside, collect_records, ids_of_record, is_weak,
-    joins_nothing, low_half, request_range_of,
+    CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef, RecordVisitor,
+    SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, access_lines, collect_beside,
+    collect_records, ids_of_record, is_weak, joins_nothing, low_half, request_range_of,
 };
-pub use collect::{LogBodies, LogHeader, SpanBody};
 pub use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub use infer::clock_observations::OffsetObservation;
 pub use outline::{JourneyOutline, JourneyReader, filled, outline, read_collected, read_copies};

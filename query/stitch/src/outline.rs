@@ -6,15 +6,17 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::Hasher as _;
 use std::sync::Arc;
 
-use needle_model::{Coverage, ExcludedRecords, ReadError, RecordPlace};
-use needle_model::{IdTerm, Log, Record, RecordId, SpanId, TraceId};
+use needle_api::{CompletenessState, Journey, NodeLog};
+use needle_model::{
+    Coverage, ExcludedRecords, IdTerm, Log, ReadError, Record, RecordId, RecordPlace, SpanId,
+    TraceId,
+};
 use twox_hash::XxHash3_64;
 
 use crate::{
     CollectedRecords, LogBodies, LogHeader, NodeRecords, RecordVisitor, SpanBody, StitchOptions,
     StitchedJourney, collect_records, explain_failure, stitch,
 };
-use needle_api::{CompletenessState, Journey, NodeLog};
 
 /// What journeys are read from.
 pub trait JourneyReader {

@@ -6,10 +6,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use needle_model::{
-    Attributes, CanonicalId, CommonFields, IdTerm, Link, Log, Record, RecordId, Severity, Span,
-    SpanId, SpanKind, StatusCode, TraceId, UnixNanos, Value,
+    Attributes, CanonicalId, CommonFields, Coverage, ExcludedRecords, IdTerm, Link, Log, ReadError,
+    Record, RecordId, RecordPlace, Severity, Span, SpanId, SpanKind, StatusCode, TraceId,
+    UnixNanos, Value,
 };
-use needle_model::{Coverage, ExcludedRecords, ReadError, RecordPlace};
 
 #[cfg(test)]
 use crate::tree::{FlaggedSpan, Tree};

@@ -32,19 +32,15 @@ mod within;
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
 pub use column_specs::{
     CONTINUES_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY,
-    STACK_TRACE_KEY, column,
+    STACK_TRACE_KEY, attribute_column, attribute_key, column, dictionary_type,
 };
 pub(crate) use column_specs::{EXCEPTION_PREFIX, is_text_attribute, time_type};
-pub use column_specs::{attribute_column, attribute_key, dictionary_type};
-pub use coverage::SHARD_FAILURE;
-pub use coverage::{Coverage, CoveredTime, ReadError};
+pub use coverage::{Coverage, CoveredTime, ReadError, SHARD_FAILURE};
 pub use excluded_records::ExcludedRecords;
 pub use field_stats::FieldCounts;
 pub(crate) use ids::IdField;
-pub use ids::IdHash;
-pub use ids::{CanonicalId, IdTerm, SpanId, TraceId};
-pub use letter_variants::has_letter_variants;
-pub use letter_variants::with_usual_letters;
+pub use ids::{CanonicalId, IdHash, IdTerm, SpanId, TraceId};
+pub use letter_variants::{has_letter_variants, with_usual_letters};
 pub use number_column::{NumberColumn, Numbers};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
@@ -57,14 +53,11 @@ pub use set_field::column_of_set_field;
 pub use severity::Severity;
 pub use time::UnixNanos;
 pub(crate) use tokenizer::{SplitText, has_ascii_phrase, has_ascii_word};
-pub use tokenizer::{ends_with_word, words, words_lowercase};
 pub use tokenizer::{
-    for_each_ascii_run, for_each_term, is_plain_text, runs_lowercase, terms_of_word,
+    ends_with_word, for_each_ascii_run, for_each_term, is_plain_text, runs_lowercase,
+    terms_of_word, words, words_lowercase,
 };
-pub use value::write_json_map;
-pub use value::{Attributes, ColumnValue, Value, ValueKind};
-pub use view::AttributeValues;
-pub use view::{AttributeColumn, DictionaryView, RecordReader, RecordsView};
-pub use within::Within;
-pub use within::{for_each_member, has_members};
+pub use value::{Attributes, ColumnValue, Value, ValueKind, write_json_map};
+pub use view::{AttributeColumn, AttributeValues, DictionaryView, RecordReader, RecordsView};
+pub use within::{Within, for_each_member, has_members};
 pub(crate) use within::{for_each_member_at, for_each_value_at, is_object_of};

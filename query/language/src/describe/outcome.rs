@@ -1,10 +1,10 @@
 //! Tells what the steps of a valid query make of its records.
 
-use crate::tree::{Expression, JOURNEY_COLUMNS, Output, Part, Step, TIME_COLUMN};
 use needle_api::{ColumnRole, Description, ResultKind};
 
 use crate::fields::{self, Target};
 use crate::query::Query;
+use crate::tree::{Expression, JOURNEY_COLUMNS, Output, Part, Step, TIME_COLUMN};
 
 /// The part of a description that only a valid query has.
 pub(super) fn of(query: &Query) -> Description {

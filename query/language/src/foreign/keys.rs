@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use needle_model::FieldCounts;
-use needle_model::line_forms::UNKNOWN_LINE;
-use needle_model::line_forms::label_name;
-use needle_model::{ValueKind, column};
+use needle_model::line_forms::{UNKNOWN_LINE, label_name};
+use needle_model::{FieldCounts, ValueKind, column};
 
 use super::forms::{FIRST_WORDS, FormCounts};
 use crate::fields::exact_key;

@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use crate::label_parser::parsed_labels;
 use needle_model::line_forms::labels::{Labels, SERVICE_LABEL, labels_of, stream_labels};
 use needle_model::line_forms::{ERROR_LABEL, label_name};
 use needle_model::{Log, ORIGINAL_KEY, Value};
@@ -14,6 +13,7 @@ use needle_model::{Log, ORIGINAL_KEY, Value};
 use super::stored_labels::StoredLabels;
 use crate::fields::LINE;
 use crate::foreign::{KnownKeys, Matcher, Place, Translated, name_text, single_quoted};
+use crate::label_parser::parsed_labels;
 
 pub(super) const LEVEL_LABEL: &str = "detected_level";
 pub(super) const LEVEL: &str = "coalesce(level, 'unknown')";

@@ -6,10 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use needle_model::line_forms::ERROR_LABEL;
 use needle_model::line_forms::labels::SERVICE_LABEL;
 use needle_model::line_forms::{
-    BROKEN_JSON_LINE, JSON_LINE, LabelSource, LineParser, UNKNOWN_LINE,
+    BROKEN_JSON_LINE, ERROR_LABEL, JSON_LINE, LabelSource, LineParser, UNKNOWN_LINE,
 };
 
 use super::template_actions;

@@ -1,8 +1,5 @@
 //! Parses an aggregation: `count(), p95(duration) as slow by service every 1m fill`.
 
-use crate::tree::{
-    AggregateCall, AggregateFunction, Aggregation, Buckets, Expression, Output, TIME_COLUMN,
-};
 use jiff::tz::TimeZone;
 
 use super::expression::{CallTarget, StepParser, column_name};
@@ -10,6 +7,9 @@ use super::scope::Scope;
 use crate::error::{LanguageError, shown};
 use crate::limits::{PIPE_COLUMNS_MAX, PIPE_PERIODS_MAX};
 use crate::marks::MarkKind;
+use crate::tree::{
+    AggregateCall, AggregateFunction, Aggregation, Buckets, Expression, Output, TIME_COLUMN,
+};
 
 impl StepParser<'_> {
     /// Reads an aggregation. Its table is the scope of the next step.

@@ -3,10 +3,6 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use crate::tree::{
-    AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function, Related, Relation,
-    StoredField,
-};
 use needle_model::predicate::{Predicate, duration_ns, number};
 use needle_model::{Number, Scalar};
 
@@ -18,6 +14,10 @@ use crate::lexer::{self, ConditionEnd};
 use crate::limits::PIPE_RELATIONS_MAX;
 use crate::marks::{Expected, MarkKind};
 use crate::parser::{Parser, StepContext, Subject};
+use crate::tree::{
+    AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function, Related, Relation,
+    StoredField,
+};
 use crate::values::{Operand, compile, interval_ns};
 
 /// Parses the parts of steps.

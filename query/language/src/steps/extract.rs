@@ -1,8 +1,5 @@
 //! Parses the step `extract`, which is a parser of LogQL.
 
-use crate::tree::{
-    Condition, Expression, Function, LabelFormat, LabelParser, Step, StoredField, TextFormat,
-};
 use needle_model::Scalar;
 use needle_model::line_forms::objects_without_line;
 
@@ -10,6 +7,9 @@ use super::expression::StepParser;
 use super::pattern;
 use crate::error::LanguageError;
 use crate::fields::LINE;
+use crate::tree::{
+    Condition, Expression, Function, LabelFormat, LabelParser, Step, StoredField, TextFormat,
+};
 
 impl StepParser<'_> {
     /// `json from body as parsed with first = '/items/0'`

@@ -1,6 +1,5 @@
 //! Parses the arguments of the functions of one row.
 
-use crate::tree::{Expression, Function, StoredField};
 use needle_model::Within;
 use needle_model::conventions::error_fields;
 use needle_model::predicate::{ColumnPredicate, RecordColumn};
@@ -9,6 +8,7 @@ use super::expression::{Parsed, StepParser};
 use super::names::FunctionKind;
 use crate::error::LanguageError;
 use crate::lexer::ConditionEnd;
+use crate::tree::{Expression, Function, StoredField};
 
 impl<'a> StepParser<'a> {
     /// The arguments of a function of one row.

@@ -10,9 +10,6 @@ mod scanner;
 mod scope;
 mod units;
 
-use crate::tree::{
-    Appended, Condition, Direction, Expression, JOURNEY_COLUMNS, Output, Step, TextFormat,
-};
 use needle_model::predicate::Predicate;
 
 use self::expression::{CallTarget, StepParser, unknown_name};
@@ -24,6 +21,9 @@ use super::lexer::ConditionEnd;
 use super::marks::{Expected, MarkKind};
 use super::progress::Progress;
 use crate::limits::{PIPE_LIMIT_MAX, PIPE_STEPS_MAX};
+use crate::tree::{
+    Appended, Condition, Direction, Expression, JOURNEY_COLUMNS, Output, Step, TextFormat,
+};
 
 /// The steps of a query.
 #[derive(Clone, Debug, Default)]

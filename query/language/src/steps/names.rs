@@ -1,9 +1,9 @@
 //! Lists the steps, functions and relations, each with an example of its form and a line of help.
 
-use crate::tree::{AggregateFunction, Function, Kinship};
 use needle_model::Within;
 
 use self::RelationKind::{Of, Same, TraceGroup};
+use crate::tree::{AggregateFunction, Function, Kinship};
 
 /// A name of the language.
 #[derive(Clone, Copy, Debug)]

@@ -1,13 +1,13 @@
 //! Resolves a name within the steps: to a column that an earlier step has made, or to a stored
 //! field.
 
-use crate::tree::{ColumnId, Condition, Expression, Function, StoredField};
 use needle_model::predicate::{Field, Predicate};
 
 use crate::error::{LanguageError, shown, suggestion};
 use crate::fields::{self, Target};
 use crate::meaning::meaning;
 use crate::token::Operator;
+use crate::tree::{ColumnId, Condition, Expression, Function, StoredField};
 use crate::values::{Operand, field_predicate};
 
 /// The names that a step can use. The default is that of stored records.

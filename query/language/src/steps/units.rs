@@ -1,11 +1,11 @@
 //! Passes the unit in the name of a field on to the columns that steps make of it. So `m>1s` works
 //! after `max(elapsed_ms) as m`.
 
-use crate::tree::{AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function};
 use needle_model::predicate::{FieldTest, Predicate};
 
 use super::expression::StepParser;
 use crate::fields::unit_of_key_ns;
+use crate::tree::{AggregateCall, AggregateFunction, ColumnId, Condition, Expression, Function};
 
 impl StepParser<'_> {
     /// A new column whose numbers may have a unit, in nanoseconds.

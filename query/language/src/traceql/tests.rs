@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use needle_model::FieldCounts;
-use needle_model::ValueKind;
+use needle_model::{FieldCounts, ValueKind};
 
 use super::*;
 

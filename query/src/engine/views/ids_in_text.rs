@@ -4,6 +4,9 @@ use std::collections::HashSet;
 
 use needle_storage::Coverage;
 use needle_storage::model::{Tenant, UnixNanos};
+use needle_storage::predicate::pasted_ids::{
+    is_certain_id, test_of, test_of_word, without_header, without_punctuation,
+};
 use needle_storage::predicate::{IdKind, IdTest, Predicate};
 
 use crate::engine::QueryEngine;
@@ -14,9 +17,6 @@ use crate::output::completeness::completeness;
 use crate::response::{IdsInText, IdsRequest, MeantId, Scope};
 use crate::search::id_prefix::is_long_enough;
 use crate::search::prefer_ids::first_of;
-use needle_storage::predicate::pasted_ids::{
-    is_certain_id, test_of, test_of_word, without_header, without_punctuation,
-};
 
 /// Among other words, a shorter one is a word or a count, even where requests have such ids.
 const ID_BYTES_MIN: usize = 6;

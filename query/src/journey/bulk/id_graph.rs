@@ -15,12 +15,11 @@ use std::sync::Arc;
 use indexmap::{IndexMap, IndexSet};
 use needle_storage::RecordPlace;
 use needle_storage::model::{CanonicalId, IdTerm, RecordId, SpanId, TraceId, UnixNanos};
-use needle_storage::predicate::IdKind;
+use needle_storage::predicate::{IdKind, pasted_ids};
 
 use super::unserved::Role;
 use crate::limits::HUB_IDS_MAX;
 use crate::stitch::low_half;
-use needle_storage::predicate::pasted_ids;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Key {

@@ -17,9 +17,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_model::predicate::{IdKind, IdTest};
-use needle_model::{Attributes, CanonicalId, IdTerm, Log, Record, RecordId, SpanId, TraceId};
-use needle_model::{Coverage, ExcludedRecords, ReadError, RecordPlace};
+use needle_api::{Hub, LinkedJourney};
+use needle_model::predicate::{IdKind, IdTest, pasted_ids};
+use needle_model::{
+    Attributes, CanonicalId, Coverage, ExcludedRecords, IdTerm, Log, ReadError, Record, RecordId,
+    RecordPlace, SpanId, TraceId,
+};
 
 use super::id_sets::{IdSet, IdSets, RawIds, low_half};
 use super::interner::SourceInterner;
@@ -29,8 +32,6 @@ use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
 use super::weak_ids::{Weakness, uses_of};
 use crate::limits::{CLOSE_IDS_MAX, CLOSE_RECORDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
-use needle_api::{Hub, LinkedJourney};
-use needle_model::predicate::pasted_ids;
 
 /// All records that an id leads to.
 #[derive(Debug, Default)]

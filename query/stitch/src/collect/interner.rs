@@ -5,15 +5,14 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use indexmap::{Equivalent, IndexMap};
-use needle_model::RecordPlace;
+use needle_api::TargetKind;
 use needle_model::labels::LabelSource;
-use needle_model::{Attributes, CanonicalId, CommonFields, Log, Span};
+use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span};
 
 use super::access_line::AccessLine;
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::duplicate_statements::Text;
-use needle_api::TargetKind;
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]

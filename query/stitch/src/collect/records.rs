@@ -6,16 +6,15 @@
 
 use std::sync::Arc;
 
-use needle_model::RecordPlace;
+use needle_api::{Inference, TargetKind};
 use needle_model::conventions::{Convention, INSTANCE, MACHINE, STATUS};
 use needle_model::{
-    Attributes, CanonicalId, Link, RecordId, Severity, Span, SpanId, SpanKind, StatusCode, TraceId,
-    UnixNanos, Value,
+    Attributes, CanonicalId, Link, RecordId, RecordPlace, Severity, Span, SpanId, SpanKind,
+    StatusCode, TraceId, UnixNanos, Value,
 };
 
 use super::access_line::{AccessLine, duration_in};
 use crate::duplicate_statements::Text;
-use needle_api::{Inference, TargetKind};
 
 /// The fields of a span that stitching needs.
 #[derive(Clone, Debug)]

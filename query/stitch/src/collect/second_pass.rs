@@ -5,12 +5,12 @@
 
 use std::collections::HashSet;
 
+use needle_api::{Hub, LinkedJourney};
 use needle_model::TraceId;
 
 use super::closure::CollectedRecords;
 use super::records::{LogHeader, SpanHeader};
 use crate::limits::JOURNEY_WHOLE_MAX;
-use needle_api::{Hub, LinkedJourney};
 
 /// What stitching takes out of [`CollectedRecords`].
 pub struct StitchInput {

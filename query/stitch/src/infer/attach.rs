@@ -5,9 +5,10 @@
 
 use std::collections::HashMap;
 
+use needle_api::Inference;
+
 use crate::limits::{CANDIDATES_MAX, DECIDED_BY};
 use crate::tree::{NodeKind, Tree};
-use needle_api::Inference;
 
 /// A possible parent, and how likely it is compared with others.
 #[derive(Clone, Copy, Debug)]

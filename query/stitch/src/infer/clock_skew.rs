@@ -9,13 +9,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, HashSet};
 use std::sync::Arc;
 
+use needle_api::ClockOffset;
+
 use super::clock_observations::{
     ClockId, ObservationSource, OffsetObservation, bounds_between_spans,
 };
 use crate::collect::ProcessId;
 use crate::matching::{OffsetBounds, OffsetEstimate, OffsetPrior, agreed_offsets};
 use crate::tree::{NodeKind, Tree, TreeNode};
-use needle_api::ClockOffset;
 
 /// The estimated offsets of a journey's clocks.
 #[derive(Debug, Default)]

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use needle_api::Inference;
+
 use super::attach::{ParentCandidate, PendingAttachment};
 use super::calls::CallIndex;
 use super::clock_skew::ClockOffsets;
@@ -21,7 +23,6 @@ use crate::matching::{
     likeliest_offset,
 };
 use crate::tree::{Tree, TreeNode};
-use needle_api::Inference;
 
 /// How often calls that two processes claim are taken away from one of them.
 const EXCLUSION_ROUNDS_MAX: usize = 2;

@@ -17,13 +17,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_api::Inference;
 use needle_model::{CanonicalId, TraceId, UnixNanos};
 
 use super::calls::CallIndex;
 use crate::collect::{LogHeader, RecordSource};
 use crate::limits::UNNAMED_CLOCK_ERROR_MAX_NS;
 use crate::tree::{NodeKind, Tree, TreeNode, TreeOrder};
-use needle_api::Inference;
 
 /// A node with a record that has an id in addition to the node's own.
 struct Mention {

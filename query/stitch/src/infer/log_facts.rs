@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use needle_api::Inference;
 use needle_model::{CanonicalId, TraceId};
 
 use crate::collect::{LogHeader, THREAD_OR_ATTEMPT_KEYS, low_half};
 use crate::matching::Interval;
-use needle_api::Inference;
 
 /// Units that recorded times may be rounded to, the coarsest first.
 const RESOLUTIONS_NS: [u64; 3] = [1_000_000_000, 1_000_000, 1_000];

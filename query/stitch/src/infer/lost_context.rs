@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use needle_api::Inference;
+
 use super::calls::CallIndex;
 use super::clock_skew::ClockOffsets;
 use super::orphans::Orphan;
@@ -17,7 +19,6 @@ use crate::matching::{
     AlignOptions, CallWindow, Containment, Interval, ProcessCandidates, alignments, assign_calls,
 };
 use crate::tree::{NodeKind, Tree};
-use needle_api::Inference;
 
 /// Attaches roots to the span of a related trace that they link to: a consumer links to the span
 /// that sent its message.

@@ -6,11 +6,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use needle_api::Inference;
 use needle_model::TraceId;
 
 use super::calls::CallIndex;
 use crate::tree::{EnclosingSpans, NodeKind, Tree, depths};
-use needle_api::Inference;
 
 const NOT_RECEIVED: &str = "This parent span was not received.";
 

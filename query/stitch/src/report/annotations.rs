@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
+use needle_api::{Gap, Node, Pause, SiblingGroup, TargetSummary};
 use needle_model::{SpanKind, StatusCode, UnixNanos};
 
 use super::flatten::NodeRecords;
 use super::targets::{calls_waited_for, targets};
 use crate::collect::LogHeader;
 use crate::limits::{GAP_SHARE, SIBLINGS_MIN};
-use needle_api::{Gap, Node, Pause, SiblingGroup, TargetSummary};
 
 /// The annotations of a tree that is listed in pre-order.
 pub(crate) struct TreeAnnotations<'a> {

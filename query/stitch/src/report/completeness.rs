@@ -1,10 +1,10 @@
 //! Says what is missing from a journey.
 
+use needle_api::{CompletenessState, JourneyCompleteness};
 use needle_model::UnixNanos;
 
 use crate::collect::CollectedRecords;
 use crate::limits::SETTLE_NS;
-use needle_api::{CompletenessState, JourneyCompleteness};
 
 /// Whether a journey is complete, and the reasons if it is not.
 ///

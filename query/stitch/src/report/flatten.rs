@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use needle_model::RecordPlace;
+use needle_api::{Inference, Node};
 use needle_model::labels::is_same_request;
-use needle_model::{RecordId, StatusCode};
+use needle_model::{RecordId, RecordPlace, StatusCode};
 
 use super::critical_path::critical_path;
 use super::failure::shows_failure;
@@ -14,7 +14,6 @@ use super::self_time::{exclusive_time_ns, self_times_ns};
 use crate::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
 use crate::duplicate_statements::{Statement, duplicates, product_of};
 use crate::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
-use needle_api::{Inference, Node};
 
 /// The records of a node that may not have been read as a whole yet.
 #[derive(Clone, Debug, Default)]

@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use needle_api::{Hub, JourneyService, LinkedJourney, Node};
 use needle_model::{CanonicalId, StatusCode, TraceId, UnixNanos};
 
 use super::flatten::NodeRecords;
 use crate::collect::{LogHeader, RecordRef, RecordSource, SpanHeader};
 use crate::infer::clock_skew::ClockOffsets;
 use crate::tree::{FlaggedSpan, Tree, TreeNode};
-use needle_api::{Hub, JourneyService, LinkedJourney, Node};
 
 /// What is known about a journey before its records are a tree.
 pub(crate) struct SummaryBuilder {

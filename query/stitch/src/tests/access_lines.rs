@@ -1,7 +1,7 @@
+use needle_api::Journey;
 use needle_model::{Record, SpanKind, StatusCode, Value};
 
 use crate::test_records::{MS, Shop, at, options, stitched_as};
-use needle_api::Journey;
 
 const ID: &str = "7c1b22d0-5e0a-4c3f-9a11-3d2f6b8e9a40";
 

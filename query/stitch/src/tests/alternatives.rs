@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use needle_api::{Journey, Node};
 use needle_model::SpanKind;
 
 use crate::JourneyOutline;
 use crate::test_records::{Shop, options};
 use crate::{CollectedRecords, OffsetObservation, observe_offsets, stitch};
-use needle_api::{Journey, Node};
 
 const SERVER: SpanKind = SpanKind::SERVER;
 const CLIENT: SpanKind = SpanKind::CLIENT;

@@ -1,8 +1,8 @@
+use needle_api::CompletenessState;
 use needle_model::{Record, SpanKind, Value};
 
 use crate::StitchOptions;
 use crate::test_records::{MS, Shop, at, check, checkout, options, stitched_as, trace};
-use needle_api::CompletenessState;
 
 const SERVER: SpanKind = SpanKind::SERVER;
 const CLIENT: SpanKind = SpanKind::CLIENT;

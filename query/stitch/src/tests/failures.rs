@@ -1,9 +1,9 @@
 //! Errors that were recorded in a span although the service set no status.
 
+use needle_api::{FailureSource, Node};
 use needle_model::{Severity, SpanEvent, SpanKind, StatusCode, Value};
 
 use crate::test_records::{Shop, at};
-use needle_api::{FailureSource, Node};
 
 const SERVER: SpanKind = SpanKind::SERVER;
 

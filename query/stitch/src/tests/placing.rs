@@ -1,7 +1,7 @@
+use needle_api::{Inference, Journey};
 use needle_model::SpanKind;
 
 use crate::test_records::{Shop, body_of, check, trace};
-use needle_api::{Inference, Journey};
 
 const SERVER: SpanKind = SpanKind::SERVER;
 const CLIENT: SpanKind = SpanKind::CLIENT;

@@ -1,5 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_api::Journey;
 use needle_model::{Record, RecordId, UnixNanos};
 use proptest::prelude::*;
 
@@ -8,7 +9,6 @@ use crate::test_records::{
 };
 use crate::{CollectedRecords, StitchOptions, collect_records};
 use crate::{JourneyReader as _, outline};
-use needle_api::Journey;
 
 fn records() -> impl Strategy<Value = Vec<Record>> {
     prop::collection::vec(ODD_ROW_RANGES, 1..40).prop_map(odd_records)

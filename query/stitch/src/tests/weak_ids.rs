@@ -1,7 +1,7 @@
+use needle_api::{CompletenessState, Journey};
 use needle_model::SpanKind;
 
 use crate::test_records::{Shop, body_of, trace};
-use needle_api::{CompletenessState, Journey};
 
 const DAY_MS: i64 = 86_400_000;
 

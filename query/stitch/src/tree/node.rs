@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use needle_api::Inference;
 use needle_model::{RecordId, SpanId, SpanKind, TraceId, UnixNanos};
 
 use super::dedup::FlaggedSpan;
 use crate::collect::{AccessLine, LogHeader, ProcessId, Role, SpanHeader};
 use crate::limits::LONG_SPAN_NS;
-use needle_api::Inference;
 
 /// What a node stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

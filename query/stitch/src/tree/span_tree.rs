@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use needle_api::Inference;
 use needle_model::{SpanId, SpanKind, TraceId};
 
 use super::dedup::FlaggedSpan;
 use super::node::{NodeKind, TreeNode};
 use crate::collect::{LogHeader, ProcessId};
-use needle_api::Inference;
 
 /// What identifies a span. Span ids are unique within their trace only.
 pub(crate) type SpanKey = (Option<TraceId>, SpanId);

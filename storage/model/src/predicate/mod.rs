@@ -51,8 +51,7 @@ use crate::{
 pub use durations::{DurationReader, stated_duration};
 use evaluate::{form_holds, severity_number_holds, word_holds};
 pub use evaluate::{holds, resource_test_holds};
-pub use facet::FacetValues;
-pub use facet::{Facet, deciding};
+pub use facet::{Facet, FacetValues, deciding};
 pub use id_values::identity;
 pub use literal::{
     Literal, byte_count, duration_ns, length_of_time, number, quantity_in, time, unit_ns,

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use needle_api::Inference;
+
 use super::links::{Link, Pair, Relation, serves};
 use super::nearby::Nearby;
 use super::parties::Party;
@@ -14,7 +16,6 @@ use crate::infer::attach::{ParentCandidate, PendingAttachment};
 use crate::limits::{ACCESS_LINKS_MAX, ACCESS_NEARBY_MAX, DECIDED_BY};
 use crate::matching::{Choice, Choices};
 use crate::tree::Tree;
-use needle_api::Inference;
 
 /// The weights are estimates, so a choice that has rivals is less certain than they say. Measured.
 const CAUTION: f64 = 1.3;

@@ -3,13 +3,13 @@
 //! A line with whole seconds, as nginx writes them, leaves the start of its request open by a
 //! second. Within that second the node is moved around what happened in it, else into its parent.
 
+use needle_api::Inference;
 use needle_model::UnixNanos;
 
 use crate::collect::AccessLine;
 use crate::infer::calls::CallIndex;
 use crate::matching::Interval;
 use crate::tree::{NodeKind, Tree, TreeNode, TreeOrder};
-use needle_api::Inference;
 
 /// Finishes the nodes of access lines, after all other nodes were placed.
 pub(crate) fn settle(tree: &mut Tree, calls: &CallIndex) {

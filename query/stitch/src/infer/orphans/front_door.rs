@@ -4,6 +4,7 @@
 //! that sends a message logs before the span of the consumer begins. Both are causes, so their
 //! nodes stand above the spans and not below them.
 
+use needle_api::Inference;
 use needle_model::SpanKind;
 
 use super::orphan::{Orphan, OrphanKind};
@@ -12,7 +13,6 @@ use crate::infer::calls::CallIndex;
 use crate::infer::sent_no_spans;
 use crate::matching::OffsetPrior;
 use crate::tree::{NodeKind, Tree};
-use needle_api::Inference;
 
 /// Access logs round the duration from which the start of the request is derived.
 const ROUNDING_NS: i64 = 1_000_000;

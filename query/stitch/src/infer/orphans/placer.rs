@@ -1,5 +1,6 @@
 //! Attaches a single orphan to its parent.
 
+use needle_api::Inference;
 use needle_model::TraceId;
 
 use super::orphan::{Orphan, OrphanKind};
@@ -10,7 +11,6 @@ use crate::infer::related_traces::RelatedTraces;
 use crate::infer::{LOST_CONTEXT, sent_no_spans};
 use crate::limits::LATE_MAX_NS;
 use crate::tree::{NodeKind, Tree};
-use needle_api::Inference;
 
 /// The state of a journey while its orphans are placed.
 pub(super) struct OrphanPlacer<'a> {

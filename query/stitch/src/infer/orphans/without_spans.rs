@@ -6,11 +6,12 @@
 
 use std::cmp::Reverse;
 
+use needle_api::Inference;
+
 use super::orphan::{Orphan, OrphanKind};
 use crate::infer::sent_no_spans;
 use crate::matching::Interval;
 use crate::tree::Tree;
-use needle_api::Inference;
 
 /// Adds a node for each process.
 pub(super) fn add_processes(tree: &mut Tree, mut orphans: Vec<Orphan>) {
