@@ -42,7 +42,7 @@ def output_formats(program: Program, command: str) -> Patterns:
 
 def steps_and_functions() -> Patterns:
     """Reads the tables that the parser looks names up in."""
-    source = (ROOT / "query/src/language/steps/names.rs").read_text(encoding="utf-8")
+    source = (ROOT / "query/language/src/steps/names.rs").read_text(encoding="utf-8")
     patterns = {}
     for name, is_call in re.findall(r'entry\(\s*r?"(\w+)(\()?', source):
         if is_call:
