@@ -356,11 +356,7 @@ impl SegmentFile {
 fn read_into(file: &dyn DiskFile, buffer: &mut Vec<u8>) -> std::io::Result<()> {
     let bytes = usize::try_from(file.len()?)
         .map_err(|_| std::io::Error::other("file larger than memory"))?;
-    if buffer.len() < bytes {
-        // The allocator has zeroed pages, while `resize` would write each byte.
-        *buffer = vec![0; bytes];
-    }
-    buffer.truncate(bytes);
+    buffer.resize(bytes, 0);
     file.read_at(buffer, 0)
 }
 
