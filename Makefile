@@ -126,9 +126,11 @@ ifeq ($(origin PROFILE),file)
 base bench-quick: PROFILE = dev
 endif
 base: ## builds the last release once, outside the checkout, and prints its path; PROFILE=dev
+	@$(TOOLCHAIN) rust cc c++ perl
 	@$(LAST_RELEASE)
 
 bench-quick: ## names what costs more than in the last release, in 3 minutes; PROFILE=dev or tuning, BASE=file PROGRAM=file
+	@$(TOOLCHAIN) rust node cc c++ perl
 	@$(CHECK_PROGRAMS)
 	@$(call find_base,$(BASE)) && $(COMPARE) --quick
 

@@ -22,7 +22,7 @@ impl KafkaSettings {
             return Ok(None);
         }
         Err(ConfigError(
-            "--kafka is not supported by this build: build needle with `make build` or `make \
+            "Kafka is not supported by this build: build needle with `make build` or `make \
              install`, or with Cargo's `--features kafka`"
                 .to_owned(),
         ))

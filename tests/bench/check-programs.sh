@@ -4,7 +4,7 @@
 # BUILT is the program that the build of the benchmark writes. A FILE may be empty.
 
 fail() {
-    echo "make bench: $1" >&2
+    echo "error: $1" >&2
     exit 2
 }
 
