@@ -12,7 +12,6 @@ use needle_storage::{
     AppendError, BodyFormat, Clock as _, OpenError, RawRequest, Search, SharedDecoder, Store,
     StoreSettings, SystemClock, WriteRequest,
 };
-use needle_test_support::harness::let_pass;
 use prometheus_client::registry::Registry;
 use tokio::task::JoinSet;
 
@@ -393,7 +392,7 @@ fn wait_replayed(store: &Store) {
     let deadline = Instant::now() + Duration::from_secs(120);
     while !store.not_readable().is_empty() {
         assert!(Instant::now() < deadline, "the log is not replayed: {:?}", store.not_ready());
-        let_pass(Duration::from_millis(1));
+        std::thread::yield_now();
     }
 }
 
