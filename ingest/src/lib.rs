@@ -2,7 +2,6 @@
 
 mod body;
 mod body_buffer;
-mod colours;
 mod compression;
 mod cpu_pool;
 mod decode;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
+use needle_storage::model::colours::without_text_colours;
 use needle_storage::model::{ENVELOPE_SUFFIX, Severity, UnixNanos, Value, ValueKind};
 
 use super::evidence::{Evidence, Grounds};
@@ -10,7 +11,6 @@ use super::fields::{Field, FieldValue, rename_conflicts};
 use super::key_choice::{Candidate, SourceKeys, candidates};
 use super::keys::{KeyRole, Role, TimeKey, role_of, time_key};
 use super::kind::Kind;
-use crate::colours::without_text_colours;
 use crate::severity::{Scale, severity_of_letter, severity_of_word};
 use crate::timestamps::{TimestampParser, of_number};
 

@@ -8,11 +8,12 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hasher as _};
 use std::ops::Range;
 
+use needle_storage::model::colours::colour_codes;
+
 use super::kind::Kind;
 use super::messages::Message;
 use super::opening::SOURCE_HASHER;
 use super::parts::goes_on;
-use crate::colours::colour_codes;
 use crate::timestamps::TimestampParser;
 
 /// What separates the lines of an input.

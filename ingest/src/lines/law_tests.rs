@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::path::Path;
 
+use needle_storage::model::colours::without_colours;
 use needle_storage::model::{CONTINUES_KEY, Log, ORIGINAL_KEY, Signal, UnixNanos};
 use needle_storage::{BodyFormat, RawRequest, RequestDecoder as _};
 use proptest::prelude::*;
@@ -13,7 +14,6 @@ use super::charset::text_of;
 use super::property_tests::{LAYOUTS, fill};
 use super::tests::ways::{Sent, WAYS, Way};
 use super::tests::{ARRIVAL, DECODER, attribute, log_files, logs_of, request};
-use crate::colours::without_colours;
 use crate::decode::Decoder;
 use crate::notes::note_result;
 use crate::parse_warnings::ParseWarnings;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use needle_storage::model::colours::without_colours;
 use needle_storage::model::conventions::{ENVIRONMENT, HOST, VERSION};
 use needle_storage::model::{
     AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, UnixNanos, ValueKind,
@@ -18,7 +19,6 @@ use super::piece::{Line, Lines};
 use super::pod_names::PodNames;
 use super::reader::LineReader;
 use super::rows::{RawLog, ReadLog};
-use crate::colours::without_colours;
 use crate::open_records::{EarlierPart, OpenRow};
 
 /// A record with its lines.

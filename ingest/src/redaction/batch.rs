@@ -9,6 +9,7 @@ use arrow::array::{
 };
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
+use needle_storage::model::colours::without_colours;
 use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
@@ -17,7 +18,6 @@ use super::rules::{Kind, MARKER_START, Redaction, RedactionCounts};
 use super::shapes::KeyLines;
 use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
-use crate::colours::without_colours;
 use crate::ids::IdFinder;
 
 /// Their texts are letters for kinds, or ids.

@@ -1,6 +1,7 @@
 //! Defines a record: times, ids, typed values, and the columns that store them.
 
 mod builders;
+pub mod colours;
 mod column_specs;
 pub mod conventions;
 mod coverage;

@@ -9,7 +9,7 @@ const SYSLOG_CODE: &str = "#033[";
 
 /// A text without the codes that control a terminal: `ESC [ ... letter`, `ESC ] ... BEL`, and the
 /// escaped form in syslog, `#033[`. Of a code that is cut, only its beginning is removed.
-pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
+pub fn without_colours(text: &str) -> Cow<'_, str> {
     let mut plain = Cow::Borrowed("");
     let mut copied = 0;
     for code in colour_codes(text) {
@@ -20,7 +20,7 @@ pub(crate) fn without_colours(text: &str) -> Cow<'_, str> {
 }
 
 /// Where the codes stand that [`without_colours`] removes.
-pub(crate) fn colour_codes(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub fn colour_codes(text: &str) -> impl Iterator<Item = Range<usize>> {
     let bytes = text.as_bytes();
     let mut end = 0;
     memchr::memchr2_iter(ESCAPE, b'#', bytes).filter_map(move |at| {
@@ -72,7 +72,7 @@ fn system_command_bytes(code: &[u8]) -> usize {
 
 /// A text of an application without the codes for colours alone (`ESC [ 31 m`): what else it holds
 /// is kept as it was sent.
-pub(crate) fn without_text_colours(text: &str) -> Cow<'_, str> {
+pub fn without_text_colours(text: &str) -> Cow<'_, str> {
     if memchr::memchr(0x1b, text.as_bytes()).is_none() {
         return Cow::Borrowed(text);
     }
