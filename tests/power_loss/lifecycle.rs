@@ -194,6 +194,22 @@ impl Life {
         }
     }
 
+    /// Kills a process after so many operations of a request. The next process acknowledges the
+    /// retry, and writes nothing else that would sync the log.
+    pub(crate) async fn retry_after_kill(&mut self, operations: u64) -> Result<(), OpenError> {
+        self.replays_behind = 0.0;
+        let store = self.open()?;
+        self.disk.plan(operations, Fault::Kill);
+        self.send_new(&store, 1).await;
+        drop(store);
+
+        self.disk.recover();
+        let store = self.open()?;
+        self.send(&store, &[0]).await;
+        self.disk.plan(1, Fault::Cut);
+        Ok(())
+    }
+
     /// Opens the store after a power cut, sometimes with further cuts and kills during the start.
     /// Checks the records immediately, and after everything was flushed and merged.
     pub(crate) async fn judge(&mut self) -> Result<Verdict, OpenError> {

@@ -238,6 +238,27 @@ fn after_the_disk_was_full_records_are_accepted_without_a_restart() {
     assert!(tally.failures > lives / 2, "the disk was hardly full: {} of {lives}", tally.failures);
 }
 
+/// Random cuts seldom meet this order of events, so it has its own test, also with its bug.
+#[test]
+fn a_retry_that_finds_the_data_of_a_killed_process_survives_a_power_cut() {
+    const OPERATIONS_MAX: u64 = 4;
+    let complaints = |bug| {
+        let runtime = runtime();
+        let mut tally = Tally::default();
+        for number in 0..6 * OPERATIONS_MAX {
+            let mut life = Life::new(3, number, bug);
+            runtime.block_on(life.retry_after_kill(1 + number % OPERATIONS_MAX)).unwrap();
+            life.cut();
+            tally.judge(&format!("disk {number}"), &runtime, &mut life);
+        }
+        tally.complaints
+    };
+    assert_eq!(complaints(Bug::default()), [""; 0]);
+    let of_bug = complaints(Bug { starts_unsynced: true, ..Bug::default() });
+    println!("a start without a sync: {} complaints", of_bug.len());
+    assert!(!of_bug.is_empty(), "a start without a sync was not detected");
+}
+
 #[test]
 fn intentional_bugs_are_detected() {
     let until = Instant::now() + Duration::from_secs(86_400);
@@ -250,7 +271,6 @@ fn intentional_bugs_are_detected() {
             "folders are not synced",
             Bug { ignored_syncs: IgnoredSyncs { files: false, folders: true }, ..Bug::default() },
         ),
-        ("data of a killed process is not synced", Bug { starts_unsynced: true, ..Bug::default() }),
         ("repetitions are forgotten", Bug { ignores_duplicates: true, ..Bug::default() }),
     ];
     for (name, bug) in planted {
