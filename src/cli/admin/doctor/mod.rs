@@ -26,6 +26,7 @@ use crate::cli::client::{profile, tls};
 use crate::cli::matches_of;
 use crate::cli::output::folder_report;
 use crate::exit::ExitStatus;
+use crate::jobs::KafkaSettings;
 use crate::settings::{EffectiveSetting, ServeFlags, Settings, effective};
 
 /// Check ports, disk, clock, limits and settings, and send a test record
@@ -208,7 +209,7 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
     findings.extend(round_trip::findings(&endpoints, roles)?);
     let rules_client = roles.map(|_| client(&endpoints.server, round_trip::TIMEOUT)).transpose()?;
     findings.extend(alert_rules::findings(&settings, rules_client.as_ref()));
-    findings.push(set(&listed));
+    findings.push(kafka_problem(&settings).unwrap_or_else(|| set(&listed)));
 
     let state = findings.iter().map(|finding| finding.state).max().unwrap_or(CheckStatus::Good);
     let report = Report {
@@ -224,6 +225,14 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
         CheckStatus::Warning => ExitStatus::Nothing,
         CheckStatus::Broken => ExitStatus::Partial,
     })
+}
+
+/// Checks the settings of Kafka. It only warns, because the server may run as a user who can read
+/// more files of secrets.
+fn kafka_problem(settings: &Settings) -> Option<CheckResult> {
+    let problem = KafkaSettings::of(settings).err()?.to_string();
+    let fix = "correct this, or `needle serve` does not start";
+    Some(CheckResult::new("settings", CheckStatus::Warning, problem, fix))
 }
 
 fn set(settings: &[EffectiveSetting]) -> CheckResult {
