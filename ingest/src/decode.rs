@@ -10,6 +10,7 @@ use crate::line_formats::LineFormatCache;
 use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
+use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;
@@ -52,6 +53,7 @@ pub(crate) struct DecodeResult {
     /// The last record of each source.
     pub(crate) open_rows: Vec<OpenRow>,
     pub(crate) table_rows: TableRows,
+    pub(crate) derived_texts: DerivedTexts,
     /// The records of earlier requests that it continues, by the place of the next line.
     pub(crate) continued: Vec<(usize, EarlierPart)>,
 }

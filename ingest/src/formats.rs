@@ -177,6 +177,7 @@ impl Previewer {
             &self.0.ids,
             &mut outcome.decoded,
             &outcome.table_rows,
+            &outcome.derived_texts,
         );
         let rejected = outcome.rejections.first.into_iter();
         Ok(Preview {

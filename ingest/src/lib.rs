@@ -12,6 +12,7 @@ pub mod fuzzing;
 mod ids;
 mod line_formats;
 mod lines;
+mod members;
 mod metrics;
 mod notes;
 mod open_records;

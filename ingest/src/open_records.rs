@@ -8,9 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arrow::array::RecordBatch;
-use needle_storage::model::{
-    CONTINUES_KEY, MESSAGE_KEY, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos,
-};
+use needle_storage::model::{CONTINUES_KEY, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 /// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
@@ -71,9 +69,8 @@ impl EarlierPart {
         let OpenRow { row, end, .. } = open;
         let attribute = |wanted| view.attributes(row).find(|(key, _)| *key == wanted);
         let whole = attribute(CONTINUES_KEY).and_then(|_| attribute(STACK_TRACE_KEY));
-        let whole = whole.or_else(|| attribute(MESSAGE_KEY));
-        let whole = whole.map(|(_, value)| value.text().into_owned());
-        let text = whole.as_deref().or(view.body(row)).unwrap_or_default();
+        let text =
+            whole.map(|(_, value)| value.text()).or_else(|| view.message(row)).unwrap_or_default();
         EarlierPart {
             time: view.time(row).0,
             service: view.service(row).to_owned(),

@@ -451,6 +451,7 @@ impl IngestInner {
             warnings,
             open_rows,
             table_rows,
+            derived_texts,
             continued,
             ..
         } = self.decoder.decode(&request)?;
@@ -458,7 +459,7 @@ impl IngestInner {
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
         let policy = &settings.policy;
-        let outcome = policy.apply(&request.tenant, ids, &mut decoded, &table_rows);
+        let outcome = policy.apply(&request.tenant, ids, &mut decoded, &table_rows, &derived_texts);
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),

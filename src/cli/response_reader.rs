@@ -118,6 +118,7 @@ pub(crate) struct Record {
     pub(crate) severity: Option<String>,
     pub(crate) severity_number: Option<u8>,
     pub(crate) body: Option<Value>,
+    pub(crate) short_body: Option<String>,
     #[serde(default)]
     pub(crate) app_line: Option<String>,
     pub(crate) name: Option<String>,
@@ -155,6 +156,11 @@ impl Record {
         let body = self.body.as_ref().map(plain);
         if self.is_span() { self.name.clone().or(body) } else { body.or_else(|| self.name.clone()) }
             .unwrap_or_default()
+    }
+
+    /// The text for a row of a list.
+    pub(crate) fn message(&self) -> String {
+        self.label.as_ref().or(self.short_body.as_ref()).cloned().unwrap_or_else(|| self.text())
     }
 
     /// The line as it was sent, if the text is only a part of it.

@@ -59,7 +59,7 @@ pub use read::table::{
 };
 pub use read::templates::{
     LogTemplate, RecentRecord, TemplateCounts, TemplateStats, VariableKind, is_masked, mask,
-    operation_of, readable, short_message, split, template_of, unwrapped, without_head,
+    operation_of, readable, short_message, split, template_of, without_head,
 };
 pub use repair::{RepairOptions, RepairReport, repair, repair_cluster};
 pub use retention::{Retention, RuleName, ServiceRetention, TenantRetention};

@@ -48,11 +48,12 @@ fn the_second_version_can_be_read_and_merged() {
 
 /// `v3` was written by commit bb51278.
 #[test]
-fn the_third_to_sixth_version_can_be_read_and_merged() {
+fn the_third_to_seventh_version_can_be_read_and_merged() {
     is_read_merged_and_read_again("v3");
     is_read_merged_and_read_again("v4");
     is_read_merged_and_read_again("v5");
     is_read_merged_and_read_again("v6");
+    is_read_merged_and_read_again("v7");
 }
 
 /// The check computes the rollups again, so it fails if a file changes its content but not its

@@ -46,6 +46,7 @@ mod json_logs;
 mod line_reading;
 mod log_forms;
 mod log_lines;
+mod log_shape;
 mod lost_spans;
 mod mcp;
 mod metrics;

@@ -18,6 +18,8 @@ use headers::{parse_decimal_span, parse_decimal_trace, parse_span, parse_trace};
 use placeholder::is_placeholder;
 use text::TextPatterns;
 
+use crate::members::for_each_member;
+
 /// The request id keys in use, most telling first. `x-request-id` is also found as
 /// `http.request.header.x-request-id`.
 pub(crate) const DEFAULT_REQUEST_ID_KEYS: [&str; 21] = [
@@ -81,7 +83,10 @@ const IDS_MAX: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IdSource {
     Record,
+    /// A header such as `traceparent`, which may name the span of the caller.
+    Header,
     Resource,
+    /// A member of the body, or of another map.
     Body,
     Text,
 }
@@ -238,7 +243,12 @@ impl IdFinder {
         text: &str,
         found: &mut FoundIds,
     ) {
-        self.value(place, self.use_of(key), kind, text, found);
+        if kind != ValueKind::Map {
+            return self.value(place, self.use_of(key), kind, text, found);
+        }
+        for_each_member(key, text, &mut |key, member| {
+            self.value(IdSource::Body, self.use_of(key), member.kind(), &member.text(), found);
+        });
     }
 
     /// Looks at the attributes of a record.
@@ -249,6 +259,11 @@ impl IdFinder {
         found: &mut FoundIds,
     ) {
         for (key, kind, text) in attributes {
+            if kind == ValueKind::Map {
+                self.attribute(IdSource::Record, key, kind, text, found);
+                continue;
+            }
+
             // Most keys end in a letter or digit with which no key of an id or a message ends.
             let end = key.bytes().next_back().filter(u8::is_ascii_alphanumeric);
             if end.is_some_and(|end| !self.ends[usize::from(end.to_ascii_lowercase())]) {
@@ -444,6 +459,7 @@ impl FoundIds {
     }
 
     fn context(&mut self, place: IdSource, (trace, span): (Option<TraceId>, Option<SpanId>)) {
+        let place = place.max(IdSource::Header);
         trace.into_iter().for_each(|id| self.trace(place, id));
         self.spans.extend(span.map(|id| (place, id)));
     }
@@ -539,7 +555,7 @@ fn is_message(key: &str) -> bool {
 }
 
 /// The bytes of a key without case and without `-`, `_`, `.` and spaces.
-fn plain_bytes(key: &str) -> impl Iterator<Item = u8> {
+pub(crate) fn plain_bytes(key: &str) -> impl Iterator<Item = u8> {
     key.bytes()
         .filter(|byte| !matches!(byte, b'-' | b'_' | b'.' | b' '))
         .map(|byte| byte.to_ascii_lowercase())

@@ -388,6 +388,13 @@ pub(super) fn stated_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
     })
 }
 
+/// The level that fields name by a word, or else by a number or a letter.
+pub(super) fn named_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
+    let mut keys = candidates(fields, SourceKeys::default());
+    keys.retain(|it| it.key.role == Role::Level && it.key.evidence == Evidence::Stated);
+    keys.iter().filter_map(|it| level_of(fields, it.at)).min_by_key(|level| level.text.is_empty())
+}
+
 /// Whether fields have a key for the time, the level or the text of a record.
 pub(super) fn is_record(fields: &[Field<'_>]) -> bool {
     let has = |key: &str| fields.iter().any(|field| field.key.eq_ignore_ascii_case(key));

@@ -8,6 +8,8 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+use needle_storage::model::message::{MESSAGE_KEYS, WRAPPERS};
+
 use super::evidence::Evidence;
 
 /// What a key can say.
@@ -84,42 +86,6 @@ const TIME: &[&str] = &[
     "timestamp_ms",
     "dt",
     "t",
-];
-
-const TEXT: &[&str] = &[
-    "message",
-    "msg",
-    "body",
-    "log",
-    "@message",
-    // Serilog: the text, else its template
-    "@m",
-    "@mt",
-    "renderedmessage",
-    "formattedmessage",
-    "messagetemplate",
-    // GELF
-    "short_message",
-    "textpayload",
-    "log_message",
-    "logmessage",
-    "event.original",
-    "line",
-    "text",
-    "event",
-    "description",
-    "desc",
-    "error.message",
-    "err.message",
-    "exception.message",
-    "request",
-    "full_message",
-    "eventname",
-    "content",
-    "msg.text",
-    "message.text",
-    "error",
-    "err",
 ];
 
 const LEVEL: &[&str] = &[
@@ -249,26 +215,13 @@ pub(super) const OF_PEERS: [(&str, &str); 3] = [
     ("ServiceName", "RequestMethod"),
 ];
 
-/// Objects that hold the fields of the record itself.
-const WRAPPERS: &[&str] = &[
-    "@fields",
-    "fields",
-    "record",
-    "jsonpayload",
-    "protopayload",
-    "attributes",
-    "extra",
-    "properties",
-    "_source",
-];
-
 /// Objects that hold the fields of the record only if it has no text beside them.
 const PAYLOADS: &[&str] = &["event", "payload", "data"];
 
 static ROLES: LazyLock<HashMap<&'static str, KeyRole, ahash::RandomState>> = LazyLock::new(|| {
     let lists = [
         (Role::Time, Evidence::Stated, TIME),
-        (Role::Text, Evidence::Stated, TEXT),
+        (Role::Text, Evidence::Stated, MESSAGE_KEYS),
         (Role::Level, Evidence::Stated, LEVEL),
         (Role::Level, Evidence::Envelope, PRIORITY),
         // Datadog

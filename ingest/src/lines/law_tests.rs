@@ -1,11 +1,16 @@
 //! Holds two laws for all sample logs and for generated lines: each line can be had back, and a
 //! file gives the same records by every way in.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
 use needle_storage::model::colours::without_colours;
-use needle_storage::model::{CONTINUES_KEY, Log, ORIGINAL_KEY, Signal, UnixNanos};
+use needle_storage::model::templates::{short_message, template_of};
+use needle_storage::model::{
+    CONTINUES_KEY, CommonFields, Log, ORIGINAL_KEY, Record, RecordsView, Signal, UnixNanos,
+    record_batches, words_lowercase,
+};
+use needle_storage::predicate::for_each_text;
 use needle_storage::{BodyFormat, RawRequest, RequestDecoder as _};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -24,11 +29,59 @@ use crate::sources::SOURCES;
 #[derive(Debug, PartialEq)]
 struct Reading {
     line: String,
+    /// None if the line of the file has no message.
+    message: Option<ShownMessage>,
+    /// The words of the file's message and fields that a search finds.
+    words: BTreeSet<String>,
     time: Option<UnixNanos>,
     level: &'static str,
     ids: String,
     /// Those that the record of the file has.
     fields: Vec<(String, Option<String>)>,
+}
+
+/// The texts that people get for a log.
+#[derive(Debug, PartialEq)]
+struct ShownMessage {
+    message: String,
+    row: String,
+    pattern: String,
+}
+
+impl ShownMessage {
+    fn of(log: &Log, of_file: &Log) -> ShownMessage {
+        let message = without_blank_lines(&log.message().unwrap_or_default());
+        let common = CommonFields { time: of_file.common.time, ..log.common.clone() };
+        ShownMessage {
+            row: short_message(&common, &message),
+            pattern: template_of(&message),
+            message,
+        }
+    }
+}
+
+/// Some ways drop empty lines, and the blanks at the end of a line.
+fn without_blank_lines(text: &str) -> String {
+    Vec::from_iter(text.lines().map(str::trim_end).filter(|line| !line.is_empty())).join("\n")
+}
+
+/// The words of the message and the fields of `of_file` by which a search finds a log.
+fn found_words(log: &Log, of_file: &Log) -> BTreeSet<String> {
+    let fields = of_file.common.attributes.iter().filter(|(key, _)| key != ORIGINAL_KEY);
+    let mut wanted = BTreeSet::new();
+    for text in fields.map(|(_, value)| value).chain(&of_file.body).filter_map(|it| it.as_str()) {
+        words_lowercase(text, |word| _ = wanted.insert(word.to_owned()));
+    }
+    let batches = record_batches(&[Record::Log(of_file.clone()), Record::Log(log.clone())]);
+    let view = RecordsView::new(Signal::Logs, &batches[0].1);
+    for row in 0..view.len() {
+        let mut found = BTreeSet::new();
+        for_each_text(&view, row, |text| {
+            words_lowercase(text, |word| found.extend(wanted.take(word)))
+        });
+        wanted = found;
+    }
+    wanted
 }
 
 impl Reading {
@@ -44,6 +97,8 @@ impl Reading {
         let has_time = of_file.common.original_time.is_none() && (way.is_live || !is_only);
         Reading {
             line: Vec::from_iter(line.lines().filter(|it| !it.trim().is_empty())).join("\n"),
+            message: of_file.body.is_some().then(|| ShownMessage::of(log, of_file)),
+            words: found_words(log, of_file),
             time: has_time.then_some(common.time),
             // syslog gives each line a level.
             level: if way.name == "syslog" && of_file.severity.0 == 0 {

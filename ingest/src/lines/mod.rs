@@ -46,6 +46,7 @@ mod open_end;
 mod opening;
 mod options;
 mod otlp;
+mod otlp_complete;
 mod pairs;
 mod parts;
 mod piece;
@@ -60,6 +61,7 @@ mod settled;
 mod splitter;
 mod starts;
 mod text;
+mod usual_keys;
 mod votes;
 
 pub(crate) use carrier::has_own_fields;

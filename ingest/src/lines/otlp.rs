@@ -6,6 +6,7 @@ use std::rc::Rc;
 use needle_storage::RawRequest;
 use needle_storage::model::{UnixNanos, Value, ValueKind};
 
+use super::entry::named_level;
 use super::evidence::Evidence;
 use super::fields::{Field, FieldValue};
 use super::keys::{Role, role_of};
@@ -14,6 +15,7 @@ use super::messages::Message;
 use super::reader::LineReader;
 use super::rows::RawLog;
 use super::sent_log::SentLog;
+use super::usual_keys::members_with_meaning;
 use crate::decode::{DecodeBudget, DecodeError, Decoder};
 
 impl<'d> LineReader<'d> {
@@ -32,28 +34,34 @@ impl<'d> LineReader<'d> {
 
     /// Adds the record of OTLP whose attributes are staged.
     pub(crate) fn push_otlp(&mut self, place: usize, raw: &RawLog<'_>) {
-        let is_unread =
-            raw.severity_number == 0 && raw.severity_text.is_empty() && raw.event_name.is_empty();
-        let line = raw.body.filter(|(kind, text)| is_unread && is_line(*kind, text));
-        let Some((body_kind, line)) = line else {
-            if self.rows.append(place, raw) {
-                // It was read from no lines.
-                self.previewed.iter_mut().for_each(|previewed| previewed.push(String::new()));
-            }
-            return;
-        };
+        let members = members_with_meaning(self.rows.builder.attributes());
+        self.rows.stage_derived(&members);
+
         let attributes = self.rows.builder.attributes();
+        let has = |prefix: &str| attributes.staged().any(|(key, ..)| key.starts_with(prefix));
+        let is_of_file = has("log.file.");
+        let is_event = !is_of_file && !has("log.iostream");
+        if raw.has_severity() {
+            return self.push_complete(place, raw, None, !is_event);
+        }
+
         let field = |(key, kind, text): (&str, ValueKind, &str)| {
             Field::new(key.to_owned(), FieldValue::of(Value::from_text(kind, text)))
         };
         let fields = Vec::from_iter(attributes.staged().map(field));
+        let level = named_level(&fields);
+        let line =
+            raw.body.filter(|(kind, text)| raw.event_name.is_empty() && is_line(*kind, text));
+        let Some((body_kind, line)) = line else {
+            return self.push_complete(place, raw, level, !is_event);
+        };
         attributes.discard_row();
-        let has = |prefix: &str| fields.iter().any(|field| field.key.starts_with(prefix));
-        let is_of_file = has("log.file.");
+
+        // The rest of the record is the envelope of its line.
         let origin = self.rows.origin().clone();
         let mut message = Message::of(Kind::Body, raw.bytes);
         message.place = place;
-        message.is_event = !is_of_file && !has("log.iostream");
+        message.is_event = is_event;
         message.may_be_late = is_of_file && raw.time == 0;
         message.set_time(Some(UnixNanos(raw.time)), Evidence::Stated);
         if raw.time == 0 {
@@ -64,6 +72,9 @@ impl<'d> LineReader<'d> {
         }
         if let Some(service) = &origin.service {
             message.entry.offer_service(service.as_str().into(), Evidence::Stated);
+        }
+        if let Some(level) = level {
+            message.entry.offer_level(level, Evidence::Guess);
         }
         message.add_fields(fields);
         message.otlp = Some(Rc::new(SentLog {

@@ -7,10 +7,11 @@ use std::rc::Rc;
 
 use arrow::array::UInt32Array;
 use arrow::compute::take_record_batch;
+use needle_storage::model::message::{WHOLE_BODY, place_of};
 use needle_storage::model::{
     Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds,
     STACK_TRACE_KEY, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId, UnixNanos, Value,
-    ValueKind,
+    ValueKind, is_text_attribute,
 };
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
@@ -20,9 +21,11 @@ use super::identity::RequestIdentity;
 use super::join::{exception_type, is_of_stack};
 use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
+use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
 use crate::open_records::{EarlierPart, OpenRow};
+use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
@@ -103,6 +106,8 @@ pub(crate) struct RawLog<'a> {
     pub(crate) severity_text: &'a str,
     pub(crate) event_name: &'a str,
     pub(crate) body: Option<(ValueKind, &'a str)>,
+    /// The message, if the body may be something else.
+    pub(crate) message: Option<&'a str>,
     pub(crate) trace_id: Option<TraceId>,
     pub(crate) span_id: Option<SpanId>,
     pub(crate) flags: u32,
@@ -111,6 +116,12 @@ pub(crate) struct RawLog<'a> {
     pub(crate) bytes: usize,
     /// What the reader of lines adds, if it has made the record.
     pub(crate) read: Option<ReadLog<'a>>,
+}
+
+impl RawLog<'_> {
+    pub(super) fn has_severity(&self) -> bool {
+        self.severity_number != 0 || !self.severity_text.is_empty()
+    }
 }
 
 /// The texts of a record that was read from lines.
@@ -170,6 +181,7 @@ pub(crate) struct LogAppender<'d> {
     places: Vec<usize>,
     pub(super) open_rows: Vec<OpenRow>,
     pub(super) table_rows: TableRows,
+    derived_texts: DerivedTexts,
     /// Records that got the arrival time because they have no time.
     pub(super) without_time: usize,
     pub(crate) identity: RequestIdentity,
@@ -199,6 +211,7 @@ impl<'d> LogAppender<'d> {
             places: Vec::with_capacity(rows),
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
+            derived_texts: DerivedTexts::default(),
             without_time: 0,
             identity: RequestIdentity::default(),
         }
@@ -275,9 +288,13 @@ impl<'d> LogAppender<'d> {
             self.reject(place, reason);
             return false;
         }
+
         let ids = self.find_ids(raw);
+        let severity = severity(raw.severity_number, raw.severity_text);
         if let Some(read) = raw.read {
-            read.original.inspect(|text| self.builder.attributes().push_str(ORIGINAL_KEY, text));
+            if let Some(text) = read.original {
+                self.builder.attributes().push_str(ORIGINAL_KEY, text);
+            }
             match read.earlier {
                 Some(earlier) => self.mark_continuation(earlier, read.message),
                 None => {
@@ -286,6 +303,11 @@ impl<'d> LogAppender<'d> {
                 }
             }
         }
+        if severity.is_error() {
+            let exception = respelled_exception(self.builder.attributes());
+            self.stage_derived(&exception);
+        }
+
         self.without_time += usize::from(raw.time == 0 && raw.observed_time == 0);
         self.identity.note_time(Some(UnixNanos(raw.observed_time)));
         // The further lines of a record have the time and the ids of an earlier request.
@@ -294,21 +316,41 @@ impl<'d> LogAppender<'d> {
             let text = raw.read.map(|read| read.searched).or(raw.body.map(|(_, body)| body));
             self.identity.note_record(&ids, text);
         }
+
+        let message_place = raw.body.zip(raw.message).map(|((_, body), it)| place_of(body, it));
         self.places.push(place);
         self.builder.append(&LogRow {
             timestamp: time,
             original_time: (raw.time == 0).then_some(0),
             observed_timestamp: Some(raw.observed_time).filter(|time| *time != 0).map(UnixNanos),
             ids: ids.row(),
-            severity: severity(raw.severity_number, raw.severity_text),
+            severity,
             severity_text: raw.severity_text,
             event_name: raw.event_name,
             body: raw.body,
             app_line: raw.read.and_then(|read| read.app_line),
+            message_place: Some(message_place.as_deref().unwrap_or(WHOLE_BODY)),
             flags: raw.flags,
             dropped_attributes_count: raw.dropped_attributes_count,
         });
         true
+    }
+
+    /// Stages fields that were derived from other values, unless an attribute has their key.
+    pub(super) fn stage_derived(&mut self, fields: &[Field<'_>]) {
+        if fields.is_empty() {
+            return;
+        }
+        let attributes = self.builder.attributes();
+        let mut keys = Vec::from_iter(attributes.staged().map(|(key, ..)| key));
+        keys.sort_unstable();
+        let new = Vec::from_iter(fields.iter().filter(|it| keys.binary_search(&&*it.key).is_err()));
+        for field in new {
+            field.push(attributes);
+            if is_text_attribute(&field.key) {
+                self.derived_texts.insert(field.value.to_text().into_owned());
+            }
+        }
     }
 
     /// Names the exception of a stack trace in an attribute, so that `has:exception` finds it.
@@ -364,6 +406,7 @@ impl<'d> LogAppender<'d> {
                 found.take_head(read.head);
             }
             (None, Some((ValueKind::String, text))) => finder.body(text, &mut found),
+            (None, Some((ValueKind::Map, json))) => finder.named_in(json, &mut found),
             _ => {}
         }
         if let Some((ValueKind::Map, json)) = raw.body {
@@ -405,6 +448,7 @@ impl<'d> LogAppender<'d> {
             lines,
             open_rows: self.open_rows,
             table_rows: self.table_rows,
+            derived_texts: self.derived_texts,
             continued: Vec::new(),
         }
     }
@@ -510,6 +554,7 @@ impl<'d> SpanAppender<'d> {
             lines: Vec::new(),
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
+            derived_texts: DerivedTexts::default(),
             continued: Vec::new(),
         }
     }

@@ -29,6 +29,7 @@ impl SentLog {
             time: if read.time == self.observed_time { self.time } else { read.time },
             observed_time: self.observed_time,
             body: Some((if is_one { self.body_kind } else { ValueKind::String }, body)),
+            message: read.body.map(|(_, message)| message),
             trace_id: self.trace_id,
             span_id: self.span_id,
             flags: self.flags,

@@ -10,6 +10,7 @@ use arrow::array::{
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
 use needle_storage::model::colours::without_colours;
+use needle_storage::model::message::{infer, place_of, place_within};
 use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
@@ -20,8 +21,9 @@ use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
 use crate::ids::IdFinder;
 
-/// Their texts are letters for kinds, or ids.
-const NOT_REDACTED: [&str; 3] = [column::ATTRIBUTE_TYPES, column::BODY_TYPE, column::REQUEST_ID];
+/// Their texts are letters for kinds, ids, or places.
+const NOT_REDACTED: [&str; 4] =
+    [column::MESSAGE_PLACE, column::ATTRIBUTE_TYPES, column::BODY_TYPE, column::REQUEST_ID];
 
 /// The texts of a request that are rows of a table. A row has no keys and its own escapes, so no
 /// rule finds each secret in it.
@@ -184,6 +186,7 @@ impl<'a> BatchPass<'a> {
         if !table_rows.is_empty() {
             self.replace_table_row(row, original, table_rows);
         }
+        self.redact_message(row, context);
         if !self.new_texts.is_empty() {
             self.correct_kinds(row);
         }
@@ -200,6 +203,34 @@ impl<'a> BatchPass<'a> {
             self.edits.entry(column::APP_LINE).or_default().insert(row, Some(redacted));
         }
         self.redactor.counts = counts;
+    }
+
+    /// Redacts the message within a body, and finds its place in the redacted body.
+    fn redact_message(&mut self, row: usize, context: Context<'_>) {
+        let Some(message) = self.view.inner_message(row) else { return };
+        let new_body = self.edits.get(column::BODY).and_then(|edits| edits.get(&row)?.as_deref());
+        let counts = self.redactor.counts;
+        let redacted = self.redactor.text(&message, context);
+        let place = match new_body {
+            None => redacted.map(|text| place_of(self.view.body(row).unwrap_or_default(), &text)),
+            // A rule may need the key or the head of the message. So the message must not keep a
+            // text that the body has lost.
+            Some(body) => {
+                place_within(body, redacted.as_deref().unwrap_or(&message)).or_else(|| {
+                    let left = infer(body);
+                    Some(place_of(
+                        body,
+                        self.redactor.text(&left, context).as_deref().unwrap_or(&left),
+                    ))
+                })
+            }
+        };
+
+        // The body has counted its secrets.
+        self.redactor.counts = counts;
+        if place.is_some() {
+            self.edits.entry(column::MESSAGE_PLACE).or_default().insert(row, place);
+        }
     }
 
     /// Replaces the texts that are a row of a table by its fields in JSON, if one was redacted.

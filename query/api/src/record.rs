@@ -41,12 +41,12 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub severity_number: Option<u8>,
-    /// Logs only: the message, usually a string.
+    /// Logs only: the message, or the body that a client of OTLP sent. Usually a string.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<AnyValue>,
-    /// Logs only: the body without the time, level, logger and ids at its start. Absent if it has
-    /// no such head.
+    /// Logs only: the message for lists. It lacks the fields of a JSON or logfmt body, and the
+    /// time, level, logger and ids at its start. Absent if that is the body.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub short_body: Option<String>,
@@ -205,9 +205,21 @@ impl From<model::Record> for Record {
     }
 }
 
+/// Returns the message of a log for lists, unless that is empty or its body.
+fn short_body(log: &model::Log) -> Option<String> {
+    let message = log.message().filter(|message| !message.trim().is_empty())?;
+    let short = short_message(&log.common, &message);
+    let is_body = match log.body.as_ref()? {
+        model::Value::String(body) => body.trim() == short,
+        body => body.text() == message,
+    };
+    (!is_body).then_some(short)
+}
+
 impl Record {
     fn of_log(log: model::Log) -> Record {
         let label = crate::prompts::prompt_text(&log);
+        let short_body = short_body(&log);
         let model::Log {
             severity,
             severity_text,
@@ -215,14 +227,13 @@ impl Record {
             event_name,
             observed_time,
             app_line,
+            message_place: _,
             common,
         } = log;
         let has_original = || common.attributes.iter().any(|(key, _)| key == model::ORIGINAL_KEY);
         let message = body.as_ref().and_then(model::Value::as_str);
         let app_line = app_line.filter(|line| message != Some(line) || has_original());
         let number = severity.0;
-        let short_body = message.map(|message| short_message(&common, message));
-        let short_body = short_body.filter(|short| Some(short.as_str()) != message.map(str::trim));
         let short_name = Some(severity.name()).filter(|name| !name.is_empty()).map(str::to_owned);
         Record {
             severity: severity_text.or(short_name),

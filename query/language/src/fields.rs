@@ -248,6 +248,9 @@ pub fn places(name: &str) -> Result<Vec<Field>, String> {
     let attribute = own_attribute(name).filter(|_| written.is_none());
     let places: Vec<Field> = match target(name) {
         Target::Fields(fields) if [Field::Time, Field::Duration].contains(&fields[0]) => fields,
+        Target::Fields(_) if is_message(name) => {
+            [Field::Message].into_iter().chain(attribute).collect()
+        }
         Target::Fields(fields) => fields.into_iter().chain(attribute).collect(),
         Target::Status => vec![Field::Status, Field::Anywhere(status_code_keys("status"))],
         // Every record is a log or a span, and nearly every one has some id.
@@ -266,6 +269,11 @@ pub fn places(name: &str) -> Result<Vec<Field>, String> {
     };
     let moved = json_log_field(name).map(|field| Field::OfPlainLog(Box::new(field)));
     Ok(written.into_iter().chain(places).chain(moved).collect())
+}
+
+/// Whether a name reads the message of a log. `body` reads what a client of OTLP has sent.
+pub(super) fn is_message(name: &str) -> bool {
+    ["message", "msg"].iter().any(|own| own.eq_ignore_ascii_case(name))
 }
 
 /// How the steps after a pipe read a name from stored records: the first of these with a value.

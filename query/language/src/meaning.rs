@@ -34,6 +34,9 @@ pub(super) fn meaning(name: &str, operand: &Operand) -> Result<Predicate, Langua
         Target::Fields(fields) if as_written.is_some() && fields == &[Field::Time] => {
             on_fields(fields, operand).ok()
         }
+        Target::Fields(fields) if fields::is_message(name) => {
+            Some(on_message(on_fields(fields, operand)?))
+        }
         Target::Fields(fields) => match on_fields(fields, operand) {
             // `Duration:100` has no unit, so it can only mean the key.
             Err(_) if is_typed(fields) && fields::capitalised_key(name).is_some() => {
@@ -95,10 +98,24 @@ fn in_line(regex: regex::Regex) -> Predicate {
     let lacks =
         |field| Predicate::Not(Box::new(Predicate::Field { field, test: FieldTest::Exists }));
     let original = Field::Attribute(vec![ORIGINAL_KEY.to_owned()]);
-    let in_others = Predicate::Or(vec![matches(&original), lacks(original)]);
+    let in_body = Predicate::Or(vec![matches(&Field::Body), lacks(Field::Body)]);
+    let in_body = Predicate::And(vec![lacks(original.clone()), in_body]);
+    let in_others = Predicate::Or(vec![matches(&original), in_body]);
     let in_others = Predicate::And(vec![lacks(Field::AppLine), in_others]);
     let in_line = Predicate::Or(vec![matches(&Field::AppLine), in_others]);
     Predicate::And(vec![Predicate::Text(TextTest::Regex(regex)), in_line])
+}
+
+/// Makes the patterns in a test of the body also match the message, as its words do.
+fn on_message(test: Predicate) -> Predicate {
+    match test {
+        Predicate::Field {
+            test: test @ (FieldTest::Regex(_) | FieldTest::Wildcard(_)), ..
+        } => Predicate::Field { field: Field::Message, test },
+        Predicate::Not(inner) => Predicate::Not(Box::new(on_message(*inner))),
+        Predicate::And(all) => Predicate::And(all.into_iter().map(on_message).collect()),
+        other => other,
+    }
 }
 
 /// A test of an attribute. For the message of a log, it searches for words.

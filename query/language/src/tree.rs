@@ -594,6 +594,24 @@ impl Condition {
 }
 
 impl Expression {
+    /// Makes it read the body where it reads the message.
+    pub(crate) fn read_body_for_message(&mut self) {
+        match self {
+            Expression::Stored(StoredField {
+                values: TableColumn::Text(Facet::First(places)),
+                ..
+            }) => {
+                for place in places.iter_mut().filter(|place| **place == Field::Message) {
+                    *place = Field::Body;
+                }
+            }
+            Expression::Call(_, arguments) => {
+                arguments.iter_mut().for_each(Self::read_body_for_message);
+            }
+            _ => {}
+        }
+    }
+
     /// Calls a visitor with itself and with its parts.
     pub fn visit<'t>(&'t self, visit: &mut Visitor<'t, '_>) {
         if !visit(Part::Value(self)) {

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     /// Stored columns that SQL shows under another name; without a name, as part of another column.
-    const OTHER_NAMES: [(&str, Option<&str>); 12] = [
+    const OTHER_NAMES: [(&str, Option<&str>); 13] = [
         ("original_time", None),
         ("more_ids", Some("request_ids")),
         ("service_name", Some("service")),
@@ -136,6 +136,7 @@ mod tests {
         ("body_type", None),
         ("app_line", None),
         ("line_form", None),
+        ("message_place", None),
         ("duration", Some("duration_ns")),
         ("original_end", None),
         ("kind", Some("span_kind")),

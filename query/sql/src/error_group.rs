@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 
 use needle_storage::model::conventions::error_fields;
-use needle_storage::{operation_of, readable, template_of, unwrapped, without_head};
+use needle_storage::{operation_of, readable, template_of, without_head};
 use regex::Regex;
 
 use crate::stack_trace::StackTrace;
@@ -72,8 +72,7 @@ impl<'a> ErrorText<'a> {
 
     /// The first lines of the message and of the reason.
     fn summary(&self) -> String {
-        let line = unwrapped(first_line(self.message));
-        let message = without_head(first_line(&line), |part| LABELLED_ID.is_match(part));
+        let message = without_head(first_line(self.message), |part| LABELLED_ID.is_match(part));
         joined([message, first_line(self.reason)])
     }
 
@@ -175,7 +174,7 @@ order 17 of ann@shop.example timed out after 3.5s
   +-+---------------- 1 ----------------
     | KeyError: 'ann'
 => KeyError < app/web.py post
-{"log":"16:53:05 ERROR TraceID: 4bf92f3577b34da6 card 7 declined\n","stream":"stdout"}
+16:53:05 ERROR TraceID: 4bf92f3577b34da6 card 7 declined
 => card <num> declined
 ORA-01017: denied
 => ORA-01017: ORA-<num>: denied

@@ -111,6 +111,7 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         Field::Within(within, keys) => is_within(*within, keys),
         Field::Severity
         | Field::Body
+        | Field::Message
         | Field::AppLine
         | Field::LineForm
         | Field::SeverityText

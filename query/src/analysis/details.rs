@@ -242,7 +242,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             }
         };
         let text =
-            || view.body(row).map(str::to_owned).or_else(|| first_error::text(&view.record(row)));
+            || view.message(row).map(String::from).or_else(|| first_error::text(&view.record(row)));
         let of_code =
             code.map(|code| if code < 500 { FailureKind::Rejected } else { FailureKind::Status });
         let has_error = match view.signal {

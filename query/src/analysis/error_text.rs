@@ -49,7 +49,7 @@ pub(super) fn mentions_overload(lowercase: &str) -> bool {
 pub(super) fn reason(record: &Record) -> Option<&str> {
     let Record::Log(log) = record else { return None };
     let reason = EXCEPTION_MESSAGE.value_in(&log.common.attributes)?.as_str()?;
-    Some(reason).filter(|reason| log.body.as_ref().is_some_and(|it| !it.text().contains(reason)))
+    Some(reason).filter(|reason| log.message().is_some_and(|it| !it.contains(reason)))
 }
 
 /// The host of the failed call that the first line of a text is about, without its port.

@@ -112,7 +112,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             for row in rows {
                 let is_match = matching.binary_search(row).is_ok();
                 let row = *row as usize;
-                let step = view.body(row).map_or(Name::NONE, |body| names.step(body));
+                let step = view.message(row).map_or(Name::NONE, |message| names.step(&message));
                 let details = reader.read(row, is_match, names);
                 found.insert(view.record_id(row), Details { step, ..details });
             }

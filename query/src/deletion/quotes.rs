@@ -193,6 +193,7 @@ fn texts(record: &Record) -> Vec<String> {
     match record {
         Record::Log(log) => {
             texts.extend(log.body.iter().map(|body| body.text()));
+            texts.extend(log.message().map(String::from));
             texts.extend(
                 [&log.app_line, &log.event_name, &log.severity_text].into_iter().flatten().cloned(),
             );

@@ -148,7 +148,7 @@ fn event_of(record: &Record) -> SpanEvent {
         if attributes.iter().all(|(key, _)| key != "level") {
             attributes.splice(..0, level.map(|it| ("level".to_owned(), Value::String(it.into()))));
         }
-        name = log.body.as_ref().map_or(name, Value::text);
+        name = log.message().map_or(name, String::from);
     }
     SpanEvent { time: record.common().time, name, attributes, dropped_attributes_count: 0 }
 }

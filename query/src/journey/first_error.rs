@@ -79,13 +79,15 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
 /// The exception in the attributes of a record, in its events, or in its message.
 fn exception_of(record: &Record) -> Option<ThrownException> {
     let (body, events) = match record {
-        Record::Log(log) => (log.body.as_ref().and_then(Value::as_str), &[][..]),
-        Record::Span(span) => (span.status_message.as_deref(), span.events.as_slice()),
+        Record::Log(log) => (log.message(), &[][..]),
+        Record::Span(span) => {
+            (span.status_message.as_deref().map(Into::into), span.events.as_slice())
+        }
     };
     let of_events = events.iter().rev().map(|event| &event.attributes);
     of_events.chain([&record.common().attributes]).find_map(|attributes| {
         let text = |convention: Convention| convention.value_in(attributes)?.as_str();
-        let message = text(EXCEPTION_MESSAGE).or(body);
+        let message = text(EXCEPTION_MESSAGE).or(body.as_deref());
         let parts = [text(EXCEPTION_TYPE), text(STACK_TRACE), message, None, None, None];
         let error = ErrorText::of(parts.map(Option::unwrap_or_default));
         // `error.type` may be a status code.
@@ -132,7 +134,7 @@ pub(crate) fn text(record: &Record) -> Option<String> {
     };
     let text = match record {
         Record::Log(log) => {
-            log.body.as_ref().map(|body| body.text()).or_else(|| exception(&log.common.attributes))
+            log.message().map(String::from).or_else(|| exception(&log.common.attributes))
         }
         Record::Span(span) => {
             let message = span.status_message.clone().filter(|message| !message.trim().is_empty());

@@ -40,7 +40,7 @@ pub fn one_line(text: &str, bytes_max: usize) -> String {
 pub fn record_message(record: &Record) -> String {
     match record {
         Record::Log(log) => {
-            let body = prompt_text(log).or_else(|| log.body.as_ref().map(Value::text));
+            let body = prompt_text(log).or_else(|| log.message().map(String::from));
             let body = body.or_else(|| log.event_name.clone());
             let level = log.severity.level().to_uppercase();
             format!("{level} {}", body.unwrap_or_default()).trim_start().to_owned()

@@ -23,7 +23,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.4";
+const FILE: &str = "errors.5";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.

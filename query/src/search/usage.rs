@@ -146,7 +146,7 @@ impl Sample {
         let read = segments.scan_fields(signal, cancelled, &mut |view, rows| {
             for row in rows.iter().map(|row| *row as usize) {
                 let groups = sample.services.entry(view.service(row).to_owned()).or_default();
-                let group = groups.entry(view.body(row).and_then(|it| patterns.find(it)));
+                let group = groups.entry(view.message(row).and_then(|it| patterns.find(&it)));
                 let group = group.or_default();
                 group.records += 1.0;
                 for_each_value(view, row, |value| {

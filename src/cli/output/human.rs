@@ -3,8 +3,6 @@
 //! A record is one line: time, level, service, text, ids, attributes. Further lines of its text,
 //! for example of a stack trace, follow indented.
 
-use std::sync::LazyLock;
-
 use anstyle::{AnsiColor, Color, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -216,53 +214,17 @@ pub(crate) fn paint_service(service: &str, shown: &str, paint: TextStyler) -> St
     paint.on(COLORS[hash as usize % COLORS.len()].on_default(), shown)
 }
 
-/// The body without the time and level that the line already shows, or name, duration and status of
-/// a span.
+/// The message of a log, or name, duration and status of a span.
 fn text(record: &Record) -> String {
-    let text = record.label.clone().unwrap_or_else(|| record.text());
+    let text = record.message();
     if !record.is_span() {
-        return without_time_and_level(text.trim_end_matches(['\n', '\r']), record);
+        return text.trim_end_matches(['\n', '\r']).to_owned();
     }
     let mut words = vec![text.replace(['\n', '\r'], " ")];
     words.extend(record.duration_ns.map(human_duration));
     words.extend(record.status.iter().filter(|status| *status != "unset").cloned());
     words.extend(record.status_message.clone());
     words.join(" ")
-}
-
-/// Removes the time at the start of a plain text line if it is the record's own, and then the
-/// level.
-fn without_time_and_level(text: &str, record: &Record) -> String {
-    static TIME: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(
-            r"(?x-u)^\s* \[? (?:\d{4}[-/]\d\d[-/]\d\d[T\ ] | [A-Z][a-z]{2}\s+\d{1,2}\s)?
-            \d\d:(\d\d):(\d\d) (?:[.,]\d+)? \s?(?:Z\b|UTC\b|[+-]\d\d:?\d\d\b)? \]?:? \s+",
-        )
-        .expect("a constant expression is valid")
-    });
-    let Some(time) = TIME.captures(text) else { return text.to_owned() };
-    let part = |group: usize| time[group].parse::<i64>().unwrap_or(-1);
-    // Time zones differ by quarters of an hour, so minutes are compared within a quarter.
-    let second = record.timestamp.as_second();
-    let is_own =
-        part(2) == second.rem_euclid(60) && part(1) % 15 == second.div_euclid(60).rem_euclid(15);
-    if !is_own {
-        return text.to_owned();
-    }
-    let rest = &text[time[0].len()..];
-    let Some(severity) = &record.severity else { return rest.to_owned() };
-    // A process id may stand between them, as in OpenStack's `1705 ERROR nova`.
-    let mut start = 0;
-    for word in rest.split_inclusive(' ').take(3) {
-        let name = word.trim().trim_matches(['[', ']', '(', ')', ':', '|']);
-        let is_marked = name != word.trim() || name.chars().all(char::is_uppercase);
-        if is_marked && name.eq_ignore_ascii_case(severity) {
-            let end = start + word.len();
-            return format!("{}{}", &rest[..start], rest[end..].trim_start_matches(' '));
-        }
-        start += word.len();
-    }
-    rest.to_owned()
 }
 
 /// Removes a bracket that has only ids, among them the record's own, as OpenStack writes it. The
@@ -320,7 +282,7 @@ fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
         .filter(|(_, value)| !is_id(value))
         .map(|(key, value)| (key.as_str(), plain(value)));
     // An id in the text is not repeated.
-    let text = record.text();
+    let text = record.message();
     let is_new = |id: &&String| with_ids && !text.contains(id.as_str());
     let requests = record.request_ids.iter().filter(is_new).map(|id| ("request_id", id.clone()));
     let trace = record.trace_id.iter().filter(is_new).map(|id| ("trace_id", id.clone()));
@@ -360,17 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn time_and_level_are_shown_once() {
-        for (body, shown) in [
-            ("2018-06-27 06:43:27.264 1705 ERROR nova.api [-] failed", "1705 nova.api [-] failed"),
-            ("2018-06-27T08:43:27+02:00 [error] failed", "failed"),
-            ("Jun 27 06:43:27 host su: failed", "host su: failed"),
-            ("2018-06-27 06:43:28 ERROR another time", "2018-06-27 06:43:28 ERROR another time"),
-            ("ERROR failed", "ERROR failed"),
-            ("2018-06-27 06:43:27 error while reading", "error while reading"),
-        ] {
-            assert_eq!(text(&record("ERROR", 17, body)), shown);
-        }
+    fn a_row_has_the_message_and_the_ids_that_it_lacks() {
+        let mut record = record("info", 9, r#"{"msg":"not paid","request_id":"req-1"}"#);
+        record.short_body = Some("not paid".to_owned());
+        record.request_ids = vec!["req-1".to_owned()];
+        let row = RecordFormatter::default().record(&record, &TimeZone::UTC, 4, 0);
+        assert!(row.ends_with("INFO  nova not paid  request_id=req-1"), "{row}");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::anyhow;
 use jiff::Timestamp;
 use needle_ingest::{DropRule, IngestSettings, Previewer, RedactionCounts, StoragePolicy};
-use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos, Value};
+use needle_storage::model::{CommonFields, Record, RecordsView, Tenant, UnixNanos};
 use needle_storage::{BodyFormat, RawRequest};
 
 use super::super::client::Parameters;
@@ -163,7 +163,7 @@ impl FileReport {
         let (common, level, text) = match record {
             Record::Log(log) => {
                 let level = log.severity.name().to_owned();
-                let text = log.body.as_ref().map(Value::text).unwrap_or_default();
+                let text = log.message().unwrap_or_default().into_owned();
                 (log.common, level, text)
             }
             Record::Span(span) => (span.common, "span".to_owned(), span.name),

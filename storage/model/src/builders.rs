@@ -60,6 +60,8 @@ pub struct LogRow<'a> {
     pub body: Option<(ValueKind, &'a str)>,
     /// The value of [`column::APP_LINE`].
     pub app_line: Option<&'a str>,
+    /// The value of [`column::MESSAGE_PLACE`].
+    pub message_place: Option<&'a str>,
     /// OTLP flags.
     pub flags: u32,
     /// Attributes the sender dropped.
@@ -114,6 +116,7 @@ pub struct LogsBuilder {
     body: StringBuilder,
     body_type: StringDictionaryBuilder<Int32Type>,
     app_line: StringBuilder,
+    message_place: StringBuilder,
 }
 
 /// Builds a batch of spans.
@@ -197,6 +200,7 @@ impl LogsBuilder {
             body: StringBuilder::with_capacity(rows, 0),
             body_type: StringDictionaryBuilder::new(),
             app_line: StringBuilder::with_capacity(rows, 0),
+            message_place: StringBuilder::with_capacity(rows, 0),
         }
     }
 
@@ -233,6 +237,7 @@ impl LogsBuilder {
                 .map(letter_text),
         );
         self.app_line.append_option(row.app_line);
+        self.message_place.append_option(row.message_place);
     }
 
     /// The batch. The store gives its records their ids and the forms of their lines.
@@ -246,6 +251,7 @@ impl LogsBuilder {
             Arc::new(self.body_type.finish()),
             Arc::new(self.app_line.finish()),
             new_null_array(&dictionary_type(), self.common.rows),
+            Arc::new(self.message_place.finish()),
         ];
         let columns = self.common.finish().into_iter().chain(own).collect();
         RecordBatch::try_new(Signal::Logs.schema(), columns)

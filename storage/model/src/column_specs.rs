@@ -52,7 +52,7 @@ pub mod column {
     pub const SEVERITY_TEXT: &str = "severity_text";
     /// Logs: the event name.
     pub const EVENT_NAME: &str = "event_name";
-    /// Logs: the message.
+    /// Logs: the message, or the body that a client of OTLP sent.
     pub const BODY: &str = "body";
     /// Logs: the letter of the body's type (null: string).
     pub const BODY_TYPE: &str = "body_type";
@@ -61,6 +61,8 @@ pub mod column {
     pub const APP_LINE: &str = "app_line";
     /// Logs: the [form](crate::line_forms) of the line; null if it is not known.
     pub const LINE_FORM: &str = "line_form";
+    /// Logs: the [place](crate::message) of the message; null before shard format 7.
+    pub const MESSAGE_PLACE: &str = "message_place";
     /// Spans: end minus start, nanoseconds.
     pub const DURATION: &str = "duration";
     /// Spans: the end as sent, if start plus duration cannot store it.
@@ -175,6 +177,7 @@ pub(crate) const LOG_COLUMNS: &[ColumnSpec] = &[
     nullable(column::BODY_TYPE, dictionary_type, None),
     nullable(column::APP_LINE, || DataType::Utf8, None),
     nullable(column::LINE_FORM, dictionary_type, None),
+    nullable(column::MESSAGE_PLACE, || DataType::Utf8, None),
 ];
 
 /// The other columns of spans.
@@ -247,6 +250,6 @@ pub const SENDER_KEY: &str = "sender.name";
 pub const ENVELOPE_SUFFIX: &str = "_envelope";
 
 /// Whether the text of an attribute is searched like a body.
-pub(crate) fn is_text_attribute(key: &str) -> bool {
+pub fn is_text_attribute(key: &str) -> bool {
     key.starts_with(EXCEPTION_PREFIX) || key == ORIGINAL_KEY
 }

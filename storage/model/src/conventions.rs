@@ -296,6 +296,9 @@ pub const STACK_TRACE: Convention = Convention::of(
         "exc_info",
         "exception",
         "@x",
+        "Exception",
+        "stackTrace",
+        "StackTrace",
     ],
 );
 /// The attributes of which a log of an exception has at least one.
@@ -420,7 +423,7 @@ pub fn error_fields() -> [Vec<&'static str>; 6] {
     [
         EXCEPTION_TYPE.keys().collect(),
         STACK_TRACE.keys().collect(),
-        vec![super::MESSAGE_KEY, "body", "status_message"],
+        vec![super::MESSAGE_KEY, "message", "status_message"],
         EXCEPTION_MESSAGE.keys().collect(),
         vec!["span.name"],
         vec!["status_code"],

@@ -5,6 +5,7 @@ pub mod colours;
 mod column_specs;
 pub mod conventions;
 mod coverage;
+mod escapes;
 mod excluded_records;
 pub mod field_stats;
 pub mod id_terms;
@@ -12,6 +13,7 @@ mod ids;
 pub mod labels;
 mod letter_variants;
 pub mod line_forms;
+pub mod message;
 mod number_column;
 pub mod predicate;
 mod record;
@@ -33,9 +35,9 @@ mod within;
 pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
 pub use column_specs::{
     CONTINUES_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY,
-    STACK_TRACE_KEY, attribute_column, attribute_key, column, dictionary_type,
+    STACK_TRACE_KEY, attribute_column, attribute_key, column, dictionary_type, is_text_attribute,
 };
-pub(crate) use column_specs::{EXCEPTION_PREFIX, is_text_attribute, time_type};
+pub(crate) use column_specs::{EXCEPTION_PREFIX, time_type};
 pub use coverage::{Coverage, CoveredTime, ReadError, SHARD_FAILURE};
 pub use excluded_records::ExcludedRecords;
 pub use field_stats::FieldCounts;

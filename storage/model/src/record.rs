@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::column_specs::ORIGINAL_KEY;
 use super::ids::{SpanId, TraceId};
+use super::message;
 use super::severity::Severity;
 use super::time::UnixNanos;
 use super::value::{Attributes, Value};
@@ -79,13 +80,24 @@ pub struct Log {
     pub severity_text: Option<String>,
     /// The event name, if the log is an event.
     pub event_name: Option<String>,
-    /// The message.
+    /// The message, or the body that a client of OTLP sent.
     pub body: Option<Value>,
     /// What the application wrote, unless that is the original or the body.
     pub app_line: Option<String>,
+    /// The [place](message) of the message, which depends on the body.
+    pub message_place: Option<String>,
 }
 
 impl Log {
+    /// What people read of it.
+    pub fn message(&self) -> Option<Cow<'_, str>> {
+        let place = self.message_place.as_deref();
+        Some(match self.body.as_ref()? {
+            Value::String(body) => message::of(body, place),
+            body => Cow::Owned(message::of(&body.text(), place).into_owned()),
+        })
+    }
+
     /// The line that the application wrote, without any envelope.
     pub fn line(&self) -> Option<Cow<'_, str>> {
         let original = self.common.attributes.iter().find(|(key, _)| key == ORIGINAL_KEY);
@@ -213,7 +225,8 @@ impl Record {
         let own = match self {
             Record::Log(log) => {
                 let line = log.app_line.as_ref().map_or(0, String::len);
-                size_of::<Log>() + log.body.as_ref().map_or(0, Value::size_bytes) + line
+                let place = log.message_place.as_ref().map_or(0, String::len);
+                size_of::<Log>() + log.body.as_ref().map_or(0, Value::size_bytes) + line + place
             }
             Record::Span(span) => {
                 let events = span.events.iter().map(|event| {

@@ -47,6 +47,7 @@ fn of_logs(logs: &[&Log]) -> RecordBatch {
             event_name: log.event_name.as_deref().unwrap_or(""),
             body: log.body.as_ref().map(|value| (value.kind(), body.as_str())),
             app_line: log.app_line.as_deref(),
+            message_place: log.message_place.as_deref(),
             flags: common.flags,
             dropped_attributes_count: common.dropped_attributes_count,
         });

@@ -1,6 +1,7 @@
 //! Gives a record a field that a query has computed.
 
 use super::column_specs::column;
+use super::message::WHOLE_BODY;
 use super::record::{Record, StatusCode};
 use super::severity::Severity;
 use super::value::Value;
@@ -42,7 +43,10 @@ impl Record {
     fn replace_field(&mut self, name: &str, value: &Value) -> bool {
         let present = (*value != Value::Empty).then_some(value);
         match (self, name, value) {
-            (Record::Log(log), "body", _) => log.body = present.cloned(),
+            (Record::Log(log), "body", _) => {
+                log.body = present.cloned();
+                log.message_place = Some(WHOLE_BODY.to_owned());
+            }
             (Record::Log(log), "level", Value::Empty) => {
                 (log.severity, log.severity_text) = (Severity::default(), None);
             }

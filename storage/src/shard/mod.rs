@@ -64,7 +64,7 @@ pub(crate) use verify::{VerifiedShard, read_verified, verify_checksums, verify_s
 pub(crate) use write::{build, build_with};
 
 /// The version of the shard format.
-pub(crate) const FORMAT: u32 = 6;
+pub(crate) const FORMAT: u32 = 7;
 /// The first version whose shards gain nothing from a rewrite.
 pub(crate) const FIRST_KEPT_FORMAT: u32 = 5;
 /// The first version in which a key has the same column type in all shards.

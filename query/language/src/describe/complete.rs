@@ -173,7 +173,9 @@ impl Completer {
 /// Messages and durations differ from record to record, so their most frequent values do not help.
 fn has_shared_values(field: &str) -> bool {
     match facet(field) {
-        Ok(Facet::First(fields)) => !matches!(fields.first(), Some(Field::Body | Field::Duration)),
+        Ok(Facet::First(fields)) => {
+            !matches!(fields.first(), Some(Field::Body | Field::Message | Field::Duration))
+        }
         other => other.is_ok(),
     }
 }

@@ -167,6 +167,14 @@ impl<'a> StepParser<'a> {
         }
     }
 
+    /// Reads the field or the call behind `from`. A parser gets the whole body for `message`, since
+    /// it looks for the fields around the message too.
+    pub(super) fn parsed_text(&mut self, example: &str) -> Parsed<Expression> {
+        let (_, mut text) = self.field_or_call(example)?;
+        text.read_body_for_message();
+        Ok(text)
+    }
+
     /// Tells an editor that the names of the scope can stand at a position.
     pub(super) fn expect_name(&self, position: usize) {
         let of_records = !self.scope.is_table;

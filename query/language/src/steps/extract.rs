@@ -18,7 +18,7 @@ impl StepParser<'_> {
         let format = self.label_format(form)?;
         let null = Expression::Literal(Scalar::Null);
         let (from, level) = match self.scanner.keyword("from") {
-            true => (self.field_or_call(form)?.1, null),
+            true => (self.parsed_text(form)?, null),
             false if format != LabelFormat::Json => (self.scope.value(LINE, position)?, null),
             false => {
                 let empty = Expression::Literal(Scalar::Text("".into()));

@@ -222,7 +222,7 @@ impl StepParser<'_> {
         let position = self.scanner.position();
         let format = self.text_format()?;
         let from = match self.scanner.keyword("from") {
-            true => self.field_or_call("parse json from payload")?.1,
+            true => self.parsed_text("parse json from payload")?,
             false => self.scope.value("body", position)?,
         };
         let names: Option<Vec<String>> = format.names().map(|all| all.map(Into::into).collect());

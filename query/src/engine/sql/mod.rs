@@ -58,8 +58,10 @@ pub fn serve_statement() -> std::io::Result<()> {
     needle_sql::serve_statement(resolve)
 }
 
+/// Returns the places of a column. In SQL, `message` is another name of `body`.
 fn resolve(name: &str) -> Vec<Field> {
-    places(name).unwrap_or_default()
+    let places = places(name).unwrap_or_default().into_iter();
+    places.map(|place| if place == Field::Message { Field::Body } else { place }).collect()
 }
 
 /// Converts an error in the statement `text`.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cell, Cells, Dimensions, Question, Slots, decode, encode};
 
-const FILE: &str = "patterns.2";
+const FILE: &str = "patterns.3";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the templates of one rollup. With more, it gets no table.
@@ -46,8 +46,8 @@ pub(crate) fn write(
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         by_cell.resize_with(cells.len(), HashMap::default);
         for (row, cell) in rows.iter().map(|row| *row as usize).zip(numbers) {
-            let Some(body) = view.body(row) else { continue };
-            mask(body, &mut template);
+            let Some(message) = view.message(row) else { continue };
+            mask(&message, &mut template);
             let templates = &mut by_cell[*cell as usize];
             let log = (view.time(row), view.record_id(row), nowhere());
             let count = |counts: &mut TemplateStats| counts.add_record(log, 0, 1, 0, Severity(0));

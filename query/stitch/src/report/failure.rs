@@ -5,7 +5,7 @@
 //! the semantic conventions, "Exceptions in logs"). All of them look the same in the answer.
 
 use needle_model::conventions::EXCEPTION_KEYS;
-use needle_model::{Attributes, Log, Record, Severity, Span, StatusCode, Value};
+use needle_model::{Attributes, Log, Record, Severity, Span, StatusCode};
 
 use needle_api::{Failure, FailureSource, Node, RecordedException};
 
@@ -41,8 +41,8 @@ pub(crate) fn explain_failure(node: &mut Node) {
         Some(Failure { source: FailureSource::Status, message })
     } else if node.status == StatusCode::ERROR {
         let error = logs.iter().rev().find(|log| log.severity.is_error());
-        let body = error.and_then(|log| log.body.as_ref()).map(Value::text);
-        let message = body.filter(|body| !body.is_empty()).or_else(of_exception);
+        let logged = error.and_then(|log| log.message()).map(String::from);
+        let message = logged.filter(|text| !text.is_empty()).or_else(of_exception);
         Some(Failure { source: FailureSource::Log, message })
     } else if status == StatusCode::UNSET && last.is_some_and(|e| e.source == FailureSource::Event)
     {

@@ -4,6 +4,7 @@
 use arrow::array::{Array as _, AsArray as _};
 use memchr::memmem;
 
+use crate::escapes::may_have_codes;
 use crate::{EXCEPTION_PREFIX, ORIGINAL_KEY, RecordsView, column};
 
 /// For each row, whether its body has a lower-case word, or a word with this prefix. None unless
@@ -38,6 +39,12 @@ pub(super) fn has_other_texts(view: &RecordsView<'_>) -> bool {
     others.into_iter().any(|name| is_filled(view, name))
         || may_have_lines(view)
         || may_have_attribute(view, EXCEPTION_PREFIX)
+}
+
+/// Whether a body may have words that show only in its message, or when it is decoded.
+pub(super) fn may_hide_words(view: &RecordsView<'_>) -> bool {
+    let bodies = view.array(column::BODY).map(|all| all.as_string::<i32>().value_data());
+    view.has_inner_messages() || bodies.is_some_and(may_have_codes)
 }
 
 /// Whether a row may have a line beside its body.

@@ -4,7 +4,7 @@ use super::attributes::attribute;
 use super::durations::duration_of;
 use super::every_value::ValueSearch;
 use super::id_values::id_of;
-use super::texts::some_text;
+use super::texts::{some_text, some_text_of_body};
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
@@ -25,6 +25,7 @@ pub fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool 
         Predicate::Signal(signal) => view.signal == *signal,
         Predicate::Text(TextTest::Regex(regex)) => {
             view.body(row).or_else(|| view.name(row)).is_some_and(|text| regex.is_match(text))
+                || view.inner_message(row).is_some_and(|message| regex.is_match(&message))
                 || view.app_line(row).is_some_and(|line| regex.is_match(line))
                 || view
                     .attributes(row)
@@ -128,7 +129,16 @@ pub(super) fn field_holds(
         Field::Severity => severity_holds(test, view, row),
         Field::Duration => duration_of(view, row).is_some_and(|ns| duration_holds(test, ns)),
         Field::Service => text_field_holds(test, Some(view.service(row))),
+        Field::Body
+            if matches!(test, FieldTest::Text(_) | FieldTest::Compare(Comparison::Equal, _)) =>
+        {
+            some_text_of_body(view, row, |text| body_holds(test, text))
+        }
         Field::Body => view.body(row).is_some_and(|body| body_holds(test, body)),
+        Field::Message => {
+            view.body(row).is_some_and(|body| body_holds(test, body))
+                || view.inner_message(row).is_some_and(|message| body_holds(test, &message))
+        }
         Field::AppLine => text_field_holds(test, view.app_line(row)),
         Field::LineForm => view.line_form(row).is_some_and(|form| form_holds(test, form)),
         Field::SeverityText => text_field_holds(test, view.severity_text(row)),

@@ -304,6 +304,7 @@ fn add_places<'v, 'a>(
             places.extend(numbers.map(|numbers| FacetColumn::Level(view, numbers.values())));
         }
         Field::Body => places.extend(plain(column::BODY)),
+        Field::Message => places.push(FacetColumn::Row(view, RecordsView::message)),
         Field::AppLine => places.extend(plain(column::APP_LINE)),
         Field::Duration => {
             let durations = Some(DurationReader::new(view)).filter(DurationReader::may_have_values);

@@ -108,11 +108,19 @@ fn for_each_tested_text(
             for row in passing {
                 // The reader has the first value of a key, and another one may have matched.
                 reader.get(row as usize, |value| {
-                    if *field == Field::Body || value_holds(test, *value) {
+                    if matches!(field, Field::Body | Field::Message) || value_holds(test, *value) {
                         visit(row, &value.text());
                     }
                     Some(())
                 });
+
+                // A test of the body or of the message reads both.
+                if matches!(field, Field::Body | Field::Message)
+                    && let Some(message) = view.inner_message(row as usize)
+                {
+                    visit(row, &message);
+                    visit(row, view.body(row as usize).unwrap_or_default());
+                }
             }
         }
         Predicate::AnyValue(test) => {
@@ -126,7 +134,7 @@ fn for_each_tested_text(
         _ => {
             for row in passing {
                 // An anchored expression may match the message, and not the line around it.
-                visit(row, view.body(row as usize).unwrap_or_default());
+                visit(row, &view.message(row as usize).unwrap_or_default());
                 for_each_text(view, row as usize, |text| visit(row, text));
             }
         }

@@ -331,7 +331,7 @@ impl Predicate {
                 test,
                 Predicate::Text(_)
                     | Predicate::AnyValue(_)
-                    | Predicate::Field { field: Field::Body | Field::AppLine, .. }
+                    | Predicate::Field { field: Field::Body | Field::Message | Field::AppLine, .. }
             )
         })
     }
@@ -402,8 +402,10 @@ pub enum Field {
     Service,
     /// Severity of a log.
     Severity,
-    /// The message of a log.
+    /// The body of a log. A test of words also finds those of its message.
     Body,
+    /// The [message](crate::message) of a log. A test also passes if the body passes it.
+    Message,
     /// The column [`column::APP_LINE`].
     AppLine,
     /// The [form](crate::line_forms) of a line. A test passes if one of its words does.

@@ -58,6 +58,11 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             {
                 return of_value(&ColumnValue::Text(ValueKind::String, &text));
             }
+            if matches!(field, Field::Message)
+                && let Some(text) = self.view.message(row)
+            {
+                return of_value(&ColumnValue::Text(ValueKind::String, &text));
+            }
             if let Some(value) = self.value(field, row) {
                 return of_value(&value);
             }
@@ -86,6 +91,7 @@ impl<'v, 'a> FieldReader<'v, 'a> {
                 .filter(|number| *number > 0)
                 .map(|number| ColumnValue::Int(number.into())),
             Field::Severity
+            | Field::Message
             | Field::Resource(_)
             | Field::Within(..)
             | Field::Id(..)

@@ -141,9 +141,10 @@ impl RequiredColumns {
         self
     }
 
-    /// Whether this column is one of them.
+    /// Whether this column is one of them. The place of the message comes with the body.
     pub fn contain(&self, name: &str) -> bool {
         self.names.contains(name)
+            || (name == column::MESSAGE_PLACE && self.names.contains(column::BODY))
             || attribute_key(name).is_some_and(|key| self.contain_attribute(key))
             || (name == column::RESOURCE && !self.resource_keys.is_empty())
             || self.keys_within(name).is_some()
@@ -277,7 +278,7 @@ impl RequiredColumns {
             Field::Time => self.add(&TIME_COLUMNS),
             Field::Service => self.add(&[column::SERVICE_NAME]),
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
-            Field::Body => self.add(&[column::BODY]),
+            Field::Body | Field::Message => self.add(&[column::BODY]),
             Field::AppLine => self.add(&[column::APP_LINE]),
             Field::LineForm => self.add(&[column::LINE_FORM]),
             Field::SeverityText => self.add(&[column::SEVERITY_TEXT]),

@@ -3,7 +3,7 @@
 use arrow::array::Array as _;
 
 use super::attributes::AttributeReader;
-use super::body_search::{bodies_with, has_other_texts, may_have_lines};
+use super::body_search::{bodies_with, has_other_texts, may_have_lines, may_hide_words};
 use super::derived::DerivedReader;
 use super::evaluate::{
     CachedIdTest, duration_holds, field_holds, form_holds, holds, resource_test_holds, word_holds,
@@ -11,8 +11,9 @@ use super::evaluate::{
 use super::every_value::ValueSearch;
 use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
-use super::texts::some_text;
+use super::texts::{searched_message, some_decoded_body, some_text, some_text_of_body};
 use super::value_set::ValueSet;
+use super::value_test::text_matches;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource, is_joined};
 use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
@@ -94,7 +95,11 @@ impl Selection<'_, '_> {
                 test: FieldTest::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word))),
             } if rows.len() > view.len() / 4 => {
                 match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
-                    Some(found) => self.keep(rows, |row| found[row]),
+                    Some(found) if !view.has_inner_messages() => self.keep(rows, |row| found[row]),
+                    Some(found) => self.retain(rows, |row| {
+                        found[row]
+                            || searched_message(view, row).is_some_and(|it| text_matches(test, &it))
+                    }),
                     None => self.retain(rows, |row| holds(predicate, view, row)),
                 }
             }
@@ -111,15 +116,12 @@ impl Selection<'_, '_> {
             Predicate::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word)))
                 if rows.len() > view.len() / 4 =>
             {
-                let found = bodies_with(view, word, matches!(test, TextTest::Word(_)));
-                let is_complete = found.is_some() && !has_other_texts(view);
-                self.retain(rows, |row| {
-                    found.as_ref().is_some_and(|found| found[row])
-                        || (!is_complete && holds(predicate, view, row))
-                })
+                self.select_word(test, word, rows)
             }
             Predicate::Text(TextTest::Regex(regex))
-                if rows.len() > view.len() / 4 && !may_have_lines(view) =>
+                if rows.len() > view.len() / 4
+                    && !may_have_lines(view)
+                    && !view.has_inner_messages() =>
             {
                 self.retain(rows, |row| {
                     view.body(row)
@@ -136,6 +138,22 @@ impl Selection<'_, '_> {
                 self.retain(rows, |row| requests.id_holds(view, row))
             }
             _ => self.retain(rows, |row| holds(predicate, view, row)),
+        }
+    }
+
+    /// Tests a word or a prefix: first in all bodies at once, and then in the other texts.
+    fn select_word(&self, test: &TextTest, word: &str, rows: Vec<u32>) -> Vec<u32> {
+        let view = self.view;
+        let matches = |text: &str| text_matches(test, text);
+        match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
+            None => self.retain(rows, |row| some_text(view, row, matches)),
+            Some(found) if has_other_texts(view) => {
+                self.retain(rows, |row| found[row] || some_text(view, row, matches))
+            }
+            Some(found) if may_hide_words(view) => {
+                self.retain(rows, |row| found[row] || some_decoded_body(view, row, matches))
+            }
+            Some(found) => self.retain(rows, |row| found[row]),
         }
     }
 
@@ -167,7 +185,7 @@ impl Selection<'_, '_> {
             let Some(words) = WordSet::of(&left, among) else { continue };
             let hits = self.retain(rows.clone(), |row| match among {
                 WordSource::Texts => some_text(self.view, row, |text| words.are_in(text)),
-                WordSource::Body => self.view.body(row).is_some_and(|body| words.are_in(body)),
+                WordSource::Body => some_text_of_body(self.view, row, |text| words.are_in(text)),
             });
             rows = without(rows, &hits);
             found.extend(hits);

@@ -1,24 +1,42 @@
 //! Lists the texts of a record that word searches cover.
+//!
+//! A log has its body and its line both as they were written and decoded, so `KeyError` finds
+//! `"Traceback\nKeyError"`. A log without the place of its message has them only as written, because
+//! the index of its shard has no other words.
 
-use crate::{RecordsView, Value, is_text_attribute};
+use std::borrow::Cow;
+
+use crate::escapes::decoded;
+use crate::{ORIGINAL_KEY, RecordsView, Value, is_text_attribute, message};
 
 /// Calls `visit` with every text of a record that word searches cover.
-pub fn for_each_text(view: &RecordsView<'_>, row: usize, visit: impl FnMut(&str)) {
+pub fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl FnMut(&str)) {
     let line = view.app_line(row);
     // Each word of a message that is a whole value of its line is a word of that line.
     let is_in_line = |body: &&str| line.is_some_and(|line| place_in(line, body).is_some());
-    visit_texts(view, row, (view.body(row).filter(|body| !is_in_line(body)), line), visit);
+    visit_texts(view, row, (view.body(row).filter(|body| !is_in_line(body)), line), &mut visit);
+    let message = searched_message(view, row);
+    if let Some(message) = &message {
+        visit(message);
+    }
+    visit_decoded(view, row, [view.body(row), message.as_deref(), line], visit);
 }
 
 /// Calls `visit` with the body, and then with the rest of these texts. The index is built from
-/// them, so that it never misses a match. The flag marks the body.
+/// them, so that it never misses a match. The flag marks the body and the message.
 pub fn for_each_indexed_text(
     view: &RecordsView<'_>,
     row: usize,
     mut visit: impl FnMut(&str, bool),
 ) {
-    let (body, mut line) = (view.body(row), view.app_line(row));
-    body.into_iter().for_each(|body| visit(body, true));
+    let body = view.body(row);
+    let message = searched_message(view, row);
+    for text in [body, message.as_deref()].into_iter().flatten() {
+        visit(text, true);
+    }
+
+    let mut line = view.app_line(row);
+    visit_decoded(view, row, [body, message.as_deref(), line], |text| visit(text, false));
     if let Some((whole, body)) = line.zip(body)
         && let Some(start) = place_in(whole, body)
     {
@@ -27,6 +45,24 @@ pub fn for_each_indexed_text(
         line = None;
     }
     visit_texts(view, row, (None, line), |text| visit(text, false));
+}
+
+/// The message of a log, if it may have words that its body lacks.
+pub(super) fn searched_message<'a>(view: &RecordsView<'a>, row: usize) -> Option<Cow<'a, str>> {
+    let place = view.message_place(row).filter(|place| *place != message::WHOLE_BODY)?;
+    message::with_other_words(view.body(row)?, place)
+}
+
+/// Calls `visit` with the decoded form of those texts that have one.
+fn visit_decoded<const N: usize>(
+    view: &RecordsView<'_>,
+    row: usize,
+    texts: [Option<&str>; N],
+    mut visit: impl FnMut(&str),
+) {
+    if view.message_place(row).is_some() {
+        texts.into_iter().flatten().filter_map(decoded).for_each(|text| visit(&text));
+    }
 }
 
 fn visit_texts(
@@ -39,16 +75,22 @@ fn visit_texts(
         .into_iter()
         .flatten()
         .for_each(&mut visit);
-    let mut visit_attribute = |text: &str| {
+    let mut visit_attribute = |key: &str, text: &str| {
         // An original that ends with the line, behind an envelope, has its words.
         line.take_if(|line| text.strip_suffix(*line).is_some_and(|rest| rest.ends_with(' ')));
         visit(text);
+        if key == ORIGINAL_KEY {
+            visit_decoded(view, row, [Some(text)], &mut visit);
+        }
     };
-    let own = view.text_columns().iter();
-    own.filter_map(|column| column.get(row)).for_each(|value| visit_attribute(&value.text()));
+    for column in view.text_columns() {
+        if let Some(value) = column.get(row) {
+            visit_attribute(column.key, &value.text());
+        }
+    }
     if view.may_have_other_attributes() {
         let others = view.other_attributes(row).filter(|(key, _)| is_text_attribute(key));
-        others.for_each(|(_, value)| visit_attribute(&value.text()));
+        others.for_each(|(key, value)| visit_attribute(key, &value.text()));
     }
     line.into_iter().for_each(&mut visit);
     if let Some(json) = view.events_json(row)
@@ -84,5 +126,27 @@ pub(super) fn some_text(
 ) -> bool {
     let mut found = false;
     for_each_text(view, row, |text| found = found || is_wanted(text));
+    found
+}
+
+/// Whether the body or the message of a log has some wanted words.
+pub(super) fn some_text_of_body(
+    view: &RecordsView<'_>,
+    row: usize,
+    is_wanted: impl Fn(&str) -> bool,
+) -> bool {
+    view.body(row).is_some_and(&is_wanted)
+        || searched_message(view, row).is_some_and(|message| is_wanted(&message))
+}
+
+/// Whether the message of a log or its decoded body has some wanted words.
+pub(super) fn some_decoded_body(
+    view: &RecordsView<'_>,
+    row: usize,
+    is_wanted: impl Fn(&str) -> bool,
+) -> bool {
+    let message = searched_message(view, row);
+    let mut found = message.as_deref().is_some_and(&is_wanted);
+    visit_decoded(view, row, [view.body(row), message.as_deref()], |text| found |= is_wanted(text));
     found
 }

@@ -1,15 +1,15 @@
-//! Cuts the head that a logger writes before each message: its time, level, name and ids.
+//! Shortens a message for a row of a list, which shows the time, the level and the ids elsewhere.
 //!
-//! The body of an OTLP log is stored as it was sent, so it may still have all of these.
+//! An SDK may send a formatted line as its message, and an application may begin it with an id.
 
-use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
 use crate::CommonFields;
 
-const LEVELS: &str = "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
+pub(crate) const LEVELS: &str =
+    "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
 
 /// A time, a date, a level, or a logger with its line.
 static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
@@ -36,17 +36,19 @@ pub fn short_message(record: &CommonFields, message: &str) -> String {
     let ids = [record.trace_id.map(|id| id.to_string()), record.span_id.map(|id| id.to_string())];
     let has_id =
         |part: &str| ids.iter().flatten().chain(&record.request_ids).any(|id| part.contains(id));
-    let line = unwrapped(message);
-    let text = without_head(line.trim_end(), has_id);
-    PLAIN_HEAD.find(text).map_or(text, |head| &text[head.end()..]).to_owned()
+    let text = without_head(message.trim_end(), has_id);
+    let head = PLAIN_HEAD.find(text).filter(|head| !is_other_time(head.as_str(), record));
+    head.map_or(text, |head| &text[head.end()..]).to_owned()
 }
 
-/// The line within a record of Docker's `json-file` driver, or else the message.
-pub fn unwrapped(message: &str) -> Cow<'_, str> {
-    let line = message.strip_prefix("{\"log\":").and_then(|rest| {
-        serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
-    });
-    line.map_or(Cow::Borrowed(message), Cow::Owned)
+/// Whether a head is only a time that the message speaks about: `14:30:00 is the new time`.
+fn is_other_time(head: &str, record: &CommonFields) -> bool {
+    let has_level = LEVELS.split('|').any(|level| head.to_ascii_uppercase().contains(level));
+    let mut parts = head.split(':').skip(1).map_while(|part| part.get(..2)?.parse::<u64>().ok());
+    let Some((minute, second)) = parts.next().zip(parts.next()) else { return false };
+
+    // Time zones differ by quarters of an hour.
+    !has_level && (minute * 60 + second) % 900 != record.time.0 / 1_000_000_000 % 900
 }
 
 /// A message without the ids at its start: `[req-7 ann] text`, `10:00:00 INFO TraceID: 7 text`.
@@ -73,6 +75,9 @@ pub fn without_head(message: &str, has_id: impl Fn(&str) -> bool) -> &str {
 
 /// The text behind the ids with which it begins, if there is any.
 fn after_ids(text: &str, has_id: impl Fn(&str) -> bool) -> Option<&str> {
+    if text.starts_with('{') || text.starts_with("[{") {
+        return None;
+    }
     let end = if text.starts_with('[') {
         text.find(']')? + 1
     } else {
@@ -96,7 +101,8 @@ mod tests {
         for (message, expected) in [
             ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi [req-1f3a 113d - -] GET /v2", "GET /v2"),
             ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi started", "started"),
-            (r#"{"log":"ERROR: \"a\" full\n","stream":"stderr"}"#, "\"a\" full"),
+            (r#"{"id":"req-1f3a","state":"not paid"}"#, r#"{"id":"req-1f3a","state":"not paid"}"#),
+            ("14:31:00 is the new time", "14:31:00 is the new time"),
             ("[warn] disk full", "disk full"),
             ("May  6 12:00:00 12 items reserved", "12 items reserved"),
             ("[req-1f3a - -] 12 items reserved", "12 items reserved"),

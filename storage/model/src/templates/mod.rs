@@ -1,4 +1,4 @@
-//! Computes log templates: the body of a log with numbers, ids, times, addresses and paths masked.
+//! Computes log templates: a message with numbers, ids, times, addresses and paths masked.
 //! Records from the same line of code mostly have the same template. For example `user 42 logged in
 //! from 10.0.0.1` becomes `user <num> logged in from <ip>`.
 //!
@@ -9,7 +9,8 @@
 mod head;
 mod mask;
 
-pub use head::{short_message, unwrapped, without_head};
+pub(crate) use head::LEVELS;
+pub use head::{short_message, without_head};
 pub use mask::{mask, operation_of};
 
 /// The kind of a masked value. In a template each is one control character, which is removed from

@@ -3,6 +3,8 @@
 mod columns;
 mod reader;
 
+use std::borrow::Cow;
+
 use arrow::array::{
     Array, ArrayRef, AsArray, FixedSizeBinaryArray, Int32Array, Int64Array, ListArray, MapArray,
     RecordBatch, StringArray, TimestampNanosecondArray, UInt8Array, UInt32Array, UInt64Array,
@@ -54,6 +56,7 @@ pub struct RecordsView<'a> {
     body: Option<&'a StringArray>,
     body_type: Option<DictionaryView<'a>>,
     app_line: Option<&'a StringArray>,
+    message_place: Option<&'a StringArray>,
     line_form: Option<DictionaryView<'a>>,
     duration: Option<&'a Int64Array>,
     parent_span_id: Option<&'a FixedSizeBinaryArray>,
@@ -116,6 +119,7 @@ impl<'a> RecordsView<'a> {
             body: text(column::BODY),
             body_type: dictionary(column::BODY_TYPE),
             app_line: text(column::APP_LINE),
+            message_place: text(column::MESSAGE_PLACE),
             line_form: dictionary(column::LINE_FORM),
             duration: column(column::DURATION).map(|array| array.as_primitive::<Int64Type>()),
             parent_span_id: id(column::PARENT_SPAN_ID),
@@ -373,6 +377,29 @@ impl<'a> RecordsView<'a> {
     #[inline]
     pub fn body(&self, row: usize) -> Option<&'a str> {
         string(self.body, row)
+    }
+
+    /// The [message](crate::message) of a log.
+    #[inline]
+    pub fn message(&self, row: usize) -> Option<Cow<'a, str>> {
+        Some(crate::message::of(self.body(row)?, self.message_place(row)))
+    }
+
+    /// The message that ingest has found within the body; none if it is the whole body.
+    #[inline]
+    pub fn inner_message(&self, row: usize) -> Option<Cow<'a, str>> {
+        crate::message::inner(self.body(row)?, self.message_place(row)?)
+    }
+
+    /// Whether a row may have an [inner message](Self::inner_message).
+    pub(crate) fn has_inner_messages(&self) -> bool {
+        self.message_place.is_some_and(|places| !places.value_data().is_empty())
+    }
+
+    /// The value of [`column::MESSAGE_PLACE`].
+    #[inline]
+    pub(crate) fn message_place(&self, row: usize) -> Option<&'a str> {
+        string(self.message_place, row)
     }
 
     /// The value of [`column::APP_LINE`].

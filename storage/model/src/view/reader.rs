@@ -90,6 +90,7 @@ impl<'a> RecordsView<'a> {
                 Value::from_text(kind.map_or(ValueKind::String, ValueKind::from_letter), text)
             }),
             app_line: self.app_line(row).map(str::to_owned),
+            message_place: self.message_place(row).map(str::to_owned),
         }
     }
 

@@ -58,7 +58,8 @@ export function GroupDetail({ group }: { group: ErrorGroup }) {
 
 /** The message of the example, its reason and its stack, each of them once. */
 function textsOf({ example, stack }: ErrorGroup): string[] {
-  const texts = [...new Set([messageOf(example), reasonOf(example), stack ?? ""])];
+  const message = example.short_body ?? messageOf(example);
+  const texts = [...new Set([message, reasonOf(example), stack ?? ""])];
   // A stack may be a part of the message.
   return texts.filter((text, i) => text && !texts.slice(0, i).some((one) => one.includes(text)));
 }

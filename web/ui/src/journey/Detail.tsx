@@ -12,6 +12,7 @@ import { TargetNote } from "../components/TargetNote";
 import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
 import { RecordLinks } from "../records/RecordLinks";
+import { shortMessage } from "../records/message";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
@@ -323,7 +324,7 @@ function SubtreeLogs({
                 <span className="truncate">{visibleText(model.logs[~row]?.service ?? "")}</span>
               </span>
               <DataLine
-                text={messageOf(model.logs[~row] as LogOrSpan)}
+                text={shortMessage(model.logs[~row] as LogOrSpan)}
                 className="block font-mono text-sm"
               />
             </button>

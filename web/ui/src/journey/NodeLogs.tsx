@@ -7,6 +7,7 @@ import { RecordFields, type Filter } from "../components/RecordFields";
 import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
 import { RecordLinks } from "../records/RecordLinks";
+import { shortMessage } from "../records/message";
 import { messageOf } from "../text/value";
 import { formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
@@ -81,7 +82,7 @@ function OneLog({ model, log, correctedBy, onFilter }: OneLogProps) {
           <LevelWord level={levelOf(log)} />
         </span>
         {open ? null : (
-          <DataLine text={messageOf(log)} className="block truncate font-mono text-sm" />
+          <DataLine text={shortMessage(log)} className="block truncate font-mono text-sm" />
         )}
       </button>
       {open && (

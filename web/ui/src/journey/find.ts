@@ -61,6 +61,7 @@ function haystack(model: JourneyModel, row: number): string {
       node?.target,
       record?.service,
       record ? messageOf(record) : "",
+      record?.short_body ?? "",
       record?.span_id,
     ];
     for (const value of Object.values(record?.attributes ?? {})) parts.push(valueText(value));

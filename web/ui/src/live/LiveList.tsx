@@ -11,7 +11,7 @@ import { RecordDetail } from "../records/RecordDetail";
 import { RecordLine } from "../records/RecordLine";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
-import { messageOf } from "../text/value";
+import { shortMessage } from "../records/message";
 import { useRowHeight } from "../theme/density";
 import { TimeCell } from "../time/TimeCell";
 import type { LiveItem } from "./buffer";
@@ -168,7 +168,7 @@ function Item({
         words={words}
         fields={fields}
         color={colorOf(
-          `${item.record.label ?? messageOf(item.record)} ${item.record.service}`,
+          `${shortMessage(item.record)} ${item.record.service}`,
           highlights,
         )}
         // The arrow keys lead from the newest record to the others.

@@ -17,7 +17,7 @@ export function jsonText(value: unknown, indent?: number): string {
   return JSON.stringify(value, exact, indent);
 }
 
-/** What a record says: a log's message, a span's name. */
+/** What a record says: a log's whole body, a span's name. */
 export function messageOf(record: LogOrSpan): string {
   if (record.kind === "span") return record.name ?? "";
   return record.label || valueText(record.body) || record.event_name || "";

@@ -236,7 +236,9 @@ fn stored(plan: &mut Plan, field: &StoredField) -> Value {
         TableColumn::Text(Facet::First(fields))
             if !matches!(
                 fields.as_slice(),
-                [Field::Severity, ..] | [_, Field::Severity] | [Field::Service | Field::Body]
+                [Field::Severity, ..]
+                    | [_, Field::Severity]
+                    | [Field::Service | Field::Body | Field::Message]
             ) =>
         {
             TableColumn::Scalar(fields.clone())

@@ -171,8 +171,9 @@ impl Snapshot {
             let mut template = String::new();
             reader.read(&reader.all(), Projection::Columns(&columns), &mut |view, _| {
                 for row in 0..view.len() {
-                    let body = view.body(row).inspect(|body| mask(body, &mut template));
-                    few = few && rows.push(body.map(|_| template.as_str()));
+                    let message = view.message(row);
+                    mask(message.as_deref().unwrap_or_default(), &mut template);
+                    few = few && rows.push(message.map(|_| template.as_str()));
                 }
                 stopped = cancelled();
                 Ok(few && !stopped)
@@ -357,7 +358,7 @@ impl<'c, 'w, G: Gathered> SourceTemplateCollector<'c, 'w, G> {
         let code = match &self.known {
             Some(known) => known.code(number)?,
             None => {
-                mask(view.body(row)?, &mut self.template);
+                mask(&view.message(row)?, &mut self.template);
                 self.table.code(&self.template)
             }
         };

@@ -102,6 +102,7 @@ mod tests {
     use regex::Regex;
 
     use super::*;
+    use crate::model::message::place_of;
     use crate::model::{LogRow, LogsBuilder, Signal, UnixNanos, ValueKind};
     use crate::shard::tests::opened;
 
@@ -114,10 +115,15 @@ mod tests {
         for (time, (body, note)) in (0..).zip(rows) {
             let line = serde_json::json!({"msg": body.as_ref(), "note": note}).to_string();
             logs.attributes().push_str("note", note);
+
+            // Of the later rows, every second one has its line as the body, as from a collector.
+            let is_of_otlp = time > 7 && time % 2 == 0;
+            let stored = if is_of_otlp { &line } else { body.as_ref() };
             logs.append(&LogRow {
                 timestamp: UnixNanos(time),
-                body: Some((ValueKind::String, body.as_ref())),
-                app_line: Some(&line),
+                body: Some((ValueKind::String, stored)),
+                app_line: (!is_of_otlp).then_some(&line),
+                message_place: Some(&place_of(stored, body.as_ref())),
                 ..LogRow::default()
             });
         }

@@ -213,6 +213,7 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Within(..) => 7,
                 Field::Time | Field::Duration => 5,
                 Field::Body
+                | Field::Message
                 | Field::AppLine
                 | Field::StatusMessage
                 | Field::Derived(_)

@@ -1,0 +1,107 @@
+//! Reads a log of OTLP that is one whole record: it has a severity or an event name, or its body is
+//! no line. Its body may still have a message and fields. What OTLP states wins over them.
+
+use needle_storage::model::colours::{without_colours, without_text_colours};
+use needle_storage::model::{ORIGINAL_KEY, ValueKind};
+
+use super::carrier::Carrier;
+use super::entry::{Entry, Level};
+use super::evidence::Evidence;
+use super::fields::Field;
+use super::join::exception_type;
+use super::reader::LineReader;
+use super::rows::RawLog;
+use super::settled::SourceForm;
+use super::text::{Parsed, TextReader};
+
+impl LineReader<'_> {
+    /// Appends the record whose attributes are staged. `level` is what these name, and `is_line`
+    /// whether they show that a collector has read the body from a file or a stream.
+    pub(super) fn push_complete(
+        &mut self,
+        place: usize,
+        raw: &RawLog<'_>,
+        level: Option<Level<'_>>,
+        is_line: bool,
+    ) {
+        let (kind, body) = raw.body.unwrap_or((ValueKind::Empty, ""));
+        let is_object = body.trim_start().starts_with('{');
+        let has_fields =
+            kind == ValueKind::Map || kind == ValueKind::String && (is_line || is_object);
+        let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
+        let read = if has_fields { self.read_body(text.trim_end(), is_line) } else { None };
+        let mut entry = read.unwrap_or_default();
+        self.stage_fields(&mut entry);
+
+        // The body and the attributes fill only what OTLP has left open.
+        let mut raw = *raw;
+        raw.message = Some(entry.body.as_ref().map_or(&*text, |(_, message)| message));
+        let level = level.or(entry.level).filter(|_| !raw.has_severity());
+        if let Some(level) = &level {
+            raw.severity_number = level.severity.0.into();
+            raw.severity_text = level.text();
+        }
+        if raw.time == 0 {
+            raw.time = entry.time.map_or(0, |time| time.0);
+        }
+
+        // The following records have the service of their resource again.
+        let of_resource = entry.service.as_ref().map(|_| self.rows.builder.service().to_owned());
+        if let Some(service) = &entry.service {
+            self.rows.builder.set_service(Some(service));
+        }
+        if self.rows.append(place, &raw) {
+            // It was read from no lines.
+            self.previewed.iter_mut().for_each(|previewed| previewed.push(String::new()));
+        }
+        if let Some(service) = of_resource {
+            self.rows.builder.set_service(Some(&service));
+        }
+    }
+
+    /// Reads a body that is a JSON object, or any line if `is_line`.
+    fn read_body<'t>(&mut self, body: &'t str, is_line: bool) -> Option<Entry<'t>> {
+        let service = self.rows.builder.service();
+        let mut entry = Entry::default();
+        if !service.starts_with("unknown_service") {
+            entry.offer_service(service.to_owned().into(), Evidence::Stated);
+        }
+        let times = self.times.clone();
+        let mut reader = TextReader {
+            times: &times,
+            budget: &mut self.budget,
+            form: &SourceForm::default(),
+            format: self.formats.of(Some(service)),
+            last_access: &mut 0,
+        };
+        let parsed = reader.parse(body).ok()?;
+        let carrier = match &parsed {
+            Parsed::Object(fields) => Carrier::of(fields),
+            _ if is_line => None,
+            _ => return None,
+        };
+        reader.take(body, parsed, &mut entry).ok()?;
+
+        // A runtime or a collector may have put the object around the line of the application.
+        let is_carried = |text: &&str| {
+            carrier.is_some_and(|it| it > Carrier::Unknown || times.begins_log_line(text))
+        };
+        if let Some(line) = entry.text().filter(is_carried).map(str::to_owned) {
+            let mut within = entry.without_fields();
+            reader.read(line.trim_end(), &mut within).ok()?;
+            entry.replace_by(within);
+        }
+        Some(entry)
+    }
+
+    /// Adds the fields of a body to the staged attributes, and the type of its exception.
+    fn stage_fields(&mut self, entry: &mut Entry<'_>) {
+        let mut fields = std::mem::take(&mut entry.fields);
+        // Readers would take it for the line.
+        fields.retain(|field| field.key != ORIGINAL_KEY);
+        self.rows.stage_derived(&fields);
+        if let Some(name) = entry.text().and_then(exception_type) {
+            self.rows.stage_derived(&[Field::text("exception.type", name)]);
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Stores and reads the *message* of a log: what people read, without the head or the fields that
+//! a logger writes around it.
+//!
+//! Most bodies are their message. The body of an OTLP log stays as it was sent, and may be a whole
+//! line. So ingest stores the *place* of each message, which takes a few bytes:
+//!
+//! | place | the message is |
+//! |---|---|
+//! | empty | the body |
+//! | `24,` | the body from byte 24 on |
+//! | `8,11` | the 11 bytes from byte 8 on |
+//! | `\8,11`, `\24,` | the same, with the escapes of JSON decoded |
+//! | `=not paid` | this text |
+//!
+//! The logs of shard format 6 and before have no place. Their message is [inferred](infer).
+
+mod inferred;
+mod keys;
+
+use std::borrow::Cow;
+
+pub use self::inferred::infer;
+pub use self::keys::{MESSAGE_KEYS, WRAPPERS};
+use crate::escapes::unescape;
+
+/// The place of a message that is the body.
+pub const WHOLE_BODY: &str = "";
+
+/// Returns the place of a message, or else its text.
+pub fn place_of(body: &str, message: &str) -> String {
+    place_within(body, message).unwrap_or_else(|| format!("={message}"))
+}
+
+/// Returns the place of a message that is a part of the body.
+pub fn place_within(body: &str, message: &str) -> Option<String> {
+    if body == message {
+        return Some(WHOLE_BODY.to_owned());
+    }
+    range_of(body, message).or_else(|| {
+        let quoted = serde_json::Value::from(message).to_string();
+        Some(format!("\\{}", range_of(body, &quoted[1..quoted.len() - 1])?))
+    })
+}
+
+fn range_of(body: &str, part: &str) -> Option<String> {
+    // Without the length, most lines of a logger have the same place.
+    if let Some(head) = body.strip_suffix(part) {
+        return Some(format!("{},", head.len()));
+    }
+    let start = memchr::memmem::find(body.as_bytes(), part.as_bytes())?;
+    Some(format!("{start},{}", part.len()))
+}
+
+/// Returns the message of a log.
+#[inline]
+pub(crate) fn of<'t>(body: &'t str, place: Option<&'t str>) -> Cow<'t, str> {
+    match place {
+        Some(place) => inner(body, place).unwrap_or(Cow::Borrowed(body)),
+        None => infer(body),
+    }
+}
+
+/// Returns the message at a place, unless it is the body.
+#[inline]
+pub(crate) fn inner<'t>(body: &'t str, place: &'t str) -> Option<Cow<'t, str>> {
+    match place.bytes().next()? {
+        b'=' => Some(Cow::Borrowed(&place[1..])),
+        b'\\' => split(body, &place[1..]).map(|[_, escaped, _]| Cow::Owned(unescape(escaped))),
+        _ => split(body, place).map(|[_, message, _]| Cow::Borrowed(message)),
+    }
+}
+
+/// Returns the message at a place, unless the body has the same words in the same order.
+pub(crate) fn with_other_words<'t>(body: &'t str, place: &'t str) -> Option<Cow<'t, str>> {
+    let is_boundary = |byte: u8| byte.is_ascii() && !byte.is_ascii_alphanumeric();
+    let has_whole_words = split(body, place).is_some_and(|[before, _, after]| {
+        before.bytes().next_back().is_none_or(is_boundary)
+            && after.bytes().next().is_none_or(is_boundary)
+    });
+    if has_whole_words { None } else { inner(body, place) }
+}
+
+/// Splits a body into the texts before, within and after a range.
+fn split<'t>(body: &'t str, range: &str) -> Option<[&'t str; 3]> {
+    let comma = range.bytes().position(|byte| !byte.is_ascii_digit())?;
+    let (before, rest) = body.split_at_checked(range[..comma].parse().ok()?)?;
+    let length = match range.get(comma + 1..)? {
+        "" => rest.len(),
+        digits => digits.parse().ok()?,
+    };
+    let (within, after) = rest.split_at_checked(length)?;
+    Some([before, within, after])
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn a_part_of_the_body_is_not_stored_again() {
+        for (body, message, place) in [
+            ("paid", "paid", ""),
+            ("INFO paid", "paid", "5,"),
+            (r#"{"msg":"not paid"}"#, "not paid", "8,8"),
+            (r#"{"msg":"not\npaid"}"#, "not\npaid", r"\8,9"),
+            (r#"{"msg":"Z\u00fcrich"}"#, "Zürich", "=Zürich"),
+        ] {
+            assert_eq!(place_of(body, message), place);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn each_message_comes_back(
+            message in "[anu0ü😀=,\" \\\\\n\u{1b}]{0,8}",
+            other in "[an1ü=,\"\\\\]{0,4}",
+        ) {
+            let json = serde_json::json!({"msg": message, "other": other}).to_string();
+            for body in [json, format!("{other}{message}"), other.clone()] {
+                let place = place_of(&body, &message);
+                prop_assert_eq!(&*of(&body, Some(&place)), &message);
+            }
+        }
+    }
+}

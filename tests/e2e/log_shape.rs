@@ -1,0 +1,156 @@
+//! Checks that a log has the same message, fields and words in a file and as the body of OTLP.
+
+use needle_test_support::files::is_on_disk;
+use serde_json::{Value, json};
+
+use crate::harness::{Server, stdout_of};
+use crate::otlp::configured;
+
+const LINES: [&str; 4] = [
+    r#"{"time":"2026-12-01T10:00:00.1Z","level":"INFO","trace_id":"4bf92f3577b34da6a3ce929d0e0e4736","msg":"not paid"}"#,
+    r#"{"time":"2026-12-01T10:00:00.2Z","level":"INFO","msg":"sent to Z\u00fcrich","status":502}"#,
+    r#"{"time":"2026-12-01T10:00:00.3Z","level":"INFO","msg":"not paid","note":"Traceback\nKeyError: 4"}"#,
+    r#"{"time":"2026-12-01T10:00:00.4Z","level":"INFO","msg":"\u001b[31mdeclined\u001b[0m","to":{"city":"K\u00f6ln"}}"#,
+];
+
+fn any_value(value: &Value) -> Value {
+    match value {
+        Value::Object(_) => json!({"kvlistValue": {"values": key_values(value)}}),
+        Value::Number(number) => json!({"intValue": number}),
+        text => json!({"stringValue": text}),
+    }
+}
+
+fn key_values(object: &Value) -> Value {
+    let members = object.as_object().into_iter().flatten();
+    members.map(|(key, value)| json!({"key": key, "value": any_value(value)})).collect()
+}
+
+/// Sends one log of OTLP. The severity 0 is none.
+fn send(server: &Server, service: &str, severity: u8, body: &Value, attributes: &Value) {
+    let record = json!({"severityNumber": severity, "body": any_value(body), "attributes": key_values(attributes)});
+    let resource = json!({"attributes": key_values(&json!({"service.name": service}))});
+    let logs = json!({"resource": resource, "scopeLogs": [{"logRecords": [record]}]});
+    server
+        .post("/v1/logs", "application/json", json!({"resourceLogs": [logs]}).to_string())
+        .expect(200);
+}
+
+fn table(server: &Server, query: &str) -> Value {
+    server.get("/api/v1/aggregate", &[("q", query)]).expect(200)["rows"].take()
+}
+
+#[test]
+fn rows_groups_patterns_and_searches_are_the_same_by_every_way_in() {
+    let server = Server::start();
+    server.post("/api/v1/logs?service=way0", "application/json", LINES.join("\n")).expect(200);
+    for line in LINES {
+        let map: Value = serde_json::from_str(line).unwrap();
+        send(&server, "way1", 0, &json!(line), &Value::Null);
+        send(&server, "way2", 9, &json!(line), &Value::Null);
+        send(&server, "way3", 0, &map, &Value::Null);
+        send(&server, "way4", 9, &map, &Value::Null);
+    }
+    let printed = |service: &str| {
+        let output =
+            server.cli(&["grep", "--since=2026-01-01", "--until=2027-01-01", "--service", service]);
+        stdout_of(&output).replace(service, "way")
+    };
+    let patterns = |query: &str| {
+        let found = server.get("/api/v1/patterns", &[("q", query)]).expect(200);
+        Value::from_iter(
+            found["patterns"].as_array().unwrap().iter().map(|it| it["pattern"].clone()),
+        )
+    };
+    for _ in ["in memory", "in a shard"] {
+        for service in ["way0", "way1", "way2", "way3", "way4"] {
+            let only = format!("service:{service}");
+            assert_eq!(printed(service), printed("way0"));
+            assert_eq!(patterns(&only), json!(["not paid", "declined", "sent to Zürich"]));
+            let groups = table(&server, &format!("{only} | count() by message | sort message"));
+            assert_eq!(groups, json!([["declined", 1], ["not paid", 2], ["sent to Zürich", 1]]));
+            for query in [
+                "Zürich",
+                "body:Zür*",
+                "/^sent to/",
+                "message:/^declined$/",
+                "declined",
+                "Köln",
+                "KeyError",
+                "\"traceback keyerror\"",
+                "status>=500",
+                "to.city:Köln",
+            ] {
+                assert_eq!(server.search(&format!("{only} {query}")).len(), 1, "{only} {query}");
+                assert_eq!(server.search(&format!("{only} -{query}")).len(), 3, "{only} -{query}");
+            }
+        }
+        server.flush();
+    }
+
+    // The body stays as it was sent, also for parsers and for a filter on the line.
+    let first = &server.search("service:way2 trace:*")[0];
+    assert_eq!([&first["body"], &first["short_body"]], [LINES[0], "not paid"]);
+    assert_eq!(table(&server, "service:way2 trace:* | count() by body"), json!([[LINES[0], 1]]));
+    let parsed = "service:way2 Zürich | parse /status..(?<code>5)/ from message | sum(code)";
+    assert_eq!(table(&server, parsed), json!([[5]]));
+    assert!(server.search("needle.line:/^sent/").is_empty());
+}
+
+#[test]
+fn ids_levels_and_exceptions_are_found_in_all_parts_of_an_otlp_log() {
+    let server = Server::start();
+    let request = json!({"headers": {"x-request-id": "r-7f3a9c1e"}});
+    send(&server, "a", 9, &json!("done"), &json!({"req": request, "res": {"statusCode": 502}}));
+    send(&server, "b", 0, &json!({"object": {"reason": "BackOff"}}), &json!({"level": "warn"}));
+    send(&server, "c", 0, &json!("slow"), &json!({"log": {"level": "warn"}}));
+    send(&server, "d", 9, &json!(r#"{"level":"warn","service":"x","a":1}"#), &json!({"a": 2}));
+    assert_eq!(server.search("id:r-7f3a9c1e status>=500")[0]["attributes"]["req"], request);
+    let header = format!("00-{}-{}-01", "ab".repeat(16), "cd".repeat(8));
+    server.send_lines(&[json!({"req": {"traceparent": header}, "span_id": "ef".repeat(8)})]);
+    assert_eq!(server.search("trace:*")[0]["span_id"], "ef".repeat(8), "not that of the caller");
+    assert_eq!(server.search("object.reason:BackOff").len(), 1);
+    assert_eq!(server.search("level:warn").len(), 2);
+    assert_eq!(server.search("service:d level:info a:2").len(), 1, "what OTLP states wins");
+
+    for key in ["Exception", "stackTrace", "STACK-TRACE", "ExcInfo"] {
+        for kind in ["Timeout", "Format"] {
+            let stack =
+                format!("System.{kind}Exception: no\n   at Shop.Pay.Run() in /Pay.cs:line 4");
+            let line = json!({"LogLevel": "Error", "Message": "unhandled", key: stack});
+            send(&server, "e", 17, &json!("unhandled"), &json!({key: stack}));
+            send(&server, "e", 17, &line, &Value::Null);
+            server.send_lines(&[line]);
+        }
+    }
+    let groups =
+        table(&server, "level:error | set text = error_group() | count() by text | sort text");
+    let group = |kind| json!([format!("System.{kind}Exception\n  at Shop.Pay.Run"), 12]);
+    assert_eq!(groups, json!([group("Format"), group("Timeout")]));
+}
+
+#[test]
+fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
+    let (_folder, server) =
+        configured(r#"drop = [{ name = "words", query = "KeyError OR body:Zürich" }]"#);
+    send(&server, "a", 0, &json!(LINES[1]), &Value::Null);
+    send(&server, "a", 0, &json!(LINES[2]), &Value::Null);
+    send(&server, "a", 17, &json!("failed"), &json!({"exception": {"type": "KeyError"}}));
+    send(&server, "dropped", 17, &json!("KeyError"), &json!({"exception": {"type": "KeyError"}}));
+    assert_eq!(table(&server, "KeyError OR Zürich | count() by service"), json!([["a", 3]]));
+}
+
+#[test]
+fn a_message_is_redacted_with_its_body() {
+    let server = Server::start_with(&["--redact=email,secret"]);
+    let line = r#"{"password":"hunter2","msg":"mail to bob@example.org in Z\u00fcrich"}"#;
+    for severity in [0, 9] {
+        send(&server, "a", severity, &json!(line), &Value::Null);
+        send(&server, "a", severity, &serde_json::from_str(line).unwrap(), &Value::Null);
+    }
+    assert_eq!(
+        table(&server, "* | count() by message"),
+        json!([["mail to [redacted:email] in Zürich", 4]])
+    );
+    assert!(!is_on_disk(server.data(), "bob@") && !is_on_disk(server.data(), "hunter2"));
+}
