@@ -54,6 +54,7 @@ install: ## the program, its manual pages and completions; PREFIX=/usr/local DES
 	sh deploy/install.sh "$(TARGET_DIR)/$(PROFILE)/needle" "$(DESTDIR)$(PREFIX)"
 
 dist: ## a .tar.gz, a .deb, a Python wheel and SHA256SUMS; DIST=dist, PROGRAM=file packs a built program
+	@$(if $(PROGRAM),,$(TOOLCHAIN) rust node cc c++ perl)
 	@program="$(PROGRAM)"; [ -n "$$program" ] || program=$$(sh deploy/dist/build-program.sh) || exit; \
 	    python3 deploy/dist/package.py --program "$$program" --out "$(DIST)"
 
@@ -110,6 +111,8 @@ readme: tools build ## takes the screenshot and the terminal output of the READM
 # The flag $(2) with the variable $(1), unless that has the default of this file.
 flag_if_given = $(if $(filter file,$(origin $(1))),,$(2) $($(1)))
 
+CHECK_PROFILE = case "$(PROFILE)" in dev | tuning | release) ;; \
+	*) echo "error: PROFILE=$(PROFILE) is not supported: use dev, tuning or release" >&2; exit 2 ;; esac
 # The environment of a build in PROFILE. The base has the same compiler as the new program.
 IS_DEV = $(filter dev,$(PROFILE))
 IN_PROFILE = $(if $(IS_DEV),$(DEV),$(if $(filter tuning,$(PROFILE)),$(DEV_COMMIT)))
@@ -127,10 +130,12 @@ base bench-quick: PROFILE = dev
 endif
 base: ## builds the last release once, outside the checkout, and prints its path; PROFILE=dev
 	@$(TOOLCHAIN) rust cc c++ perl
+	@$(CHECK_PROFILE)
 	@$(LAST_RELEASE)
 
 bench-quick: ## names what costs more than in the last release, in 3 minutes; PROFILE=dev or tuning, BASE=file PROGRAM=file
 	@$(TOOLCHAIN) rust node cc c++ perl
+	@$(CHECK_PROFILE)
 	@$(CHECK_PROGRAMS)
 	@$(call find_base,$(BASE)) && $(COMPARE) --quick
 
@@ -140,6 +145,7 @@ ifeq ($(BASE)$(PROGRAM),)
 		$(call flag_if_given,RECORDS,--records) $(call flag_if_given,SPANS,--spans)
 else
 	$(if $(BASE),,$(error PROGRAM is only used in a comparison: add BASE=file))
+	@$(CHECK_PROFILE)
 	@$(CHECK_PROGRAMS) RELEASE="$(RELEASE)"
 	$(if $(PROGRAM),$(if $(RELEASE)$(call flag_if_given,PROFILE),,$(error the last release needs the profile of PROGRAM: add PROFILE=dev, tuning or release)))
 	@$(call find_base,$(RELEASE)) && $(COMPARE) --base "$$(realpath "$(BASE)")" \

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the path of the last release's program in a profile of Cargo. Builds it if it is missing.
-# usage: base.sh PROFILE
+# usage: base.sh dev|tuning|release
 set -eu
 CDPATH='' cd "$(dirname "$0")/../.."
 profile=$1
@@ -47,7 +47,6 @@ case $profile in
 dev) output=debug shared=dev ;;
 tuning) output=tuning shared='tuning|release' ;;
 release) output=release shared=none ;;
-*) fail "PROFILE=$profile is not supported: use dev, tuning or release" ;;
 esac
 
 # As in `## 0.2.0 (2eb5297d)`. A version that is not released has no commit.

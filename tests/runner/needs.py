@@ -23,7 +23,7 @@ class Need:
     remedy: str = ""
     # Its package on Debian.
     package: str = ""
-    # Its component of rustup.
+    # Its component of rustup. A package of the system may belong to another version of Rust.
     component: str = ""
     # The goal of make that runs its tests.
     goal: str = "test"
@@ -33,7 +33,7 @@ class Need:
     only_saves_time: bool = False
 
     def is_installed_by_root(self) -> bool:
-        return bool(self.package) and not self.component and not self.may_lack_in_ci
+        return bool(self.package) and not self.may_lack_in_ci
 
 
 def any_of(*programs: str) -> str:
@@ -78,8 +78,8 @@ NEEDS = {
     "curl": Need(any_of("curl"), package="curl"),
     "openssl": Need(any_of("openssl"), package="openssl"),
     "venv": Need("python3 -m ensurepip --version", package="python3-venv"),
-    "Clippy": Need("clippy-driver --version", package="rust-clippy", component="clippy"),
-    "rustfmt": Need("${CARGO:-cargo} fmt --version", package="rustfmt", component="rustfmt"),
+    "Clippy": Need("clippy-driver --version", component="clippy"),
+    "rustfmt": Need("${CARGO:-cargo} fmt --version", component="rustfmt"),
     "headless shell": Need(
         any_of(HEADLESS_SHELL) if IS_DEBIAN else "true",
         package="chromium-headless-shell",

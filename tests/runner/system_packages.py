@@ -18,7 +18,7 @@ def install_command(missing: Collection[str]) -> str:
     """
     rows = [need for name, need in NEEDS.items() if name in missing]
     from_rustup = [need for need in rows if need.component and shutil.which("rustup")]
-    packages = [need.package for need in rows if need.package and need not in from_rustup]
+    packages = [need.package for need in rows if need.package]
 
     commands = []
     if packages:
@@ -31,11 +31,16 @@ def install_command(missing: Collection[str]) -> str:
 
 
 def advice(missing: Collection[str]) -> str:
-    """Returns the paragraph that names that command, or nothing."""
+    """Returns the paragraph that names that command and what it cannot install, or nothing."""
     command = install_command(missing)
     is_foreign = "apt-get" in command and not shutil.which("apt-get")
     system = " on Debian (other systems have similar packages)" if is_foreign else ""
-    return f"\nTo install what is missing{system}:\n  {command}\n" if command else ""
+    text = f"\nTo install what is missing{system}:\n  {command}\n" if command else ""
+
+    components = " and ".join(sorted(name for name in missing if NEEDS[name].component))
+    if components and not shutil.which("rustup"):
+        text += f"\nInstall {components} from the same source and in the same version as Rust.\n"
+    return text
 
 
 def missing_packages(goal: str) -> list[str]:

@@ -62,7 +62,7 @@ class Toolchain(Machine):
         self.provide("node", "v18.20.4")
         self.provide("id", "0")
         self.remove("rustup", "python3")
-        for goal in ("run", "build", "install", "test"):
+        for goal in ("run", "build", "install", "dist", "test"):
             rust, node = self.errors(goal).splitlines()
             assert rust.endswith("found 1.65: install it from https://rustup.rs")
             assert "found 18.20: install it" in node
@@ -71,6 +71,16 @@ class Toolchain(Machine):
     def test_missing_programs_are_named(self) -> None:
         self.remove("cargo", "node", "cc")
         assert re.match("(?s).*Rust.*none.*Node.js.*none.*C compiler", self.errors("build"))
+
+    def test_packing_a_built_program_needs_no_compiler(self) -> None:
+        self.remove("cargo", "node", "cc")
+        assert not self.errors("dist", "PROGRAM=needle")
+
+    def test_a_comparison_refuses_an_unknown_profile_before_any_build(self) -> None:
+        for goal in ("base", "bench-quick", "bench"):
+            errors = self.errors(goal, "PROFILE=x", "BASE=needle", "RELEASE=needle")
+            assert errors == "PROFILE=x is not supported: use dev, tuning or release"
+        assert not re.search("cargo (bench|build|test)", self.calls())
 
     def test_the_demo_needs_no_python_perl_or_cxx(self) -> None:
         self.remove("python3", "perl", "c++")
@@ -120,6 +130,13 @@ class Runner(Machine):
         assert self.output.getvalue().endswith(
             "  sudo apt-get update && sudo apt-get install --no-install-recommends "
             "postgresql pgbouncer python3-venv && rustup component add clippy rustfmt\n"
+        )
+
+    def test_apt_is_not_offered_for_a_component_of_rust(self) -> None:
+        self.remove("rustup")
+        assert system_packages.advice({"nginx", "Clippy", "rustfmt"}).endswith(
+            "--no-install-recommends nginx\n\n"
+            "Install Clippy and rustfmt from the same source and in the same version as Rust.\n"
         )
 
     def test_a_required_need_fails_before_any_other_step(self) -> None:
