@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app docs readme record-real-app record-release
+.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app test-senders docs readme record-real-app record-release
 .PHONY: base bench-quick
 .PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
@@ -75,7 +75,7 @@ soak: system-tools ## random campaigns, long tests, and MINUTES=60 as in product
 	@echo "SEED=$(SEED)"
 	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
 
-interop: system-tools ## tests with real SDKs, loggers and object stores, an instrumented application, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
+interop: system-tools ## tests with real SDKs, loggers, log drivers and object stores, an instrumented application, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
 	@$(WITH_DATA) $(RUNNER) interop $(SELECTION)
 
 test-deploy: $(if $(PROGRAM),,build) ## runs the compose files, the chart, Terraform and the alert rules, with the program of the tests or PROGRAM=file
@@ -93,6 +93,10 @@ test-packages: $(if $(PROGRAM),,build) ## installs and uses each package, with t
 test-real-app: $(if $(PROGRAM),,build) ## runs a shop under OpenTelemetry's instrumentation, with the program of the tests or PROGRAM=file
 	@sh tests/tools.sh interop
 	@SEED=$(SEED) sh tests/real_app/run.sh "$(or $(PROGRAM),$(DEV_PROGRAM))"
+
+test-senders: $(if $(PROGRAM),,build) ## sends logs with Docker's log drivers, Traefik, Deno and pino, to the program of the tests or PROGRAM=file
+	@sh tests/tools.sh interop
+	@sh tests/senders/run.sh "$(or $(PROGRAM),$(DEV_PROGRAM))"
 
 record-real-app: ## saves what that shop exports in tests/real_app/recording, for the browser tests
 	@sh tests/tools.sh interop

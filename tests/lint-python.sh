@@ -8,12 +8,12 @@ set -- deploy/dist/*.py deploy/licenses/*.py tests/cluster/*.py tests/compat/*.p
     tests/deploy/*.py tests/loggers/*.py tests/packages/*.py tests/runner/*.py \
     tests/sdk/python/*_oracle.py
 
-"$venv/bin/ruff" format --no-cache --check "$@" tests/real_app
-"$venv/bin/ruff" check --no-cache "$@" tests/real_app
+"$venv/bin/ruff" format --no-cache --check "$@" tests/real_app tests/senders
+"$venv/bin/ruff" check --no-cache "$@" tests/real_app tests/senders
 "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" "$@"
 # One run of mypy accepts only one conftest.py.
 MYPYPATH=tests/packages "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache-real-app" \
-    tests/real_app/*.py
+    tests/real_app/*.py tests/senders/*.py
 # Only `make interop` installs Django and Celery, so their types are unknown here.
 "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache-shop" --ignore-missing-imports \
     --allow-subclassing-any --allow-untyped-decorators tests/real_app/app/shop

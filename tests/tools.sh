@@ -58,6 +58,7 @@ conda_install() {
 
 command -v minio >/dev/null || conda_install minio minio-server=2025.01.20.14.49.07
 conda_install grafana loki-logcli=3.5.8 jaeger-all-in-one=1.31.0 prometheus=2.34.0
+conda_install chain traefik=3.7.1 deno=2.8.0
 conda_install linters actionlint=1.7.12 shellcheck=0.11.0
 conda_install deploy docker-compose=5.5.1 etcd=3.4.16 kubernetes-client=1.34.3 \
     kubernetes-helm=4.2.0 kubernetes-server=1.34.3 opentofu=1.11.5 terraform-provider-aws=6.46.0

@@ -66,13 +66,18 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
     if goal == "soak":
         return [tools, build, tests, *benchmark_steps(report), *production_steps(report)]
     if goal == "interop":
-        readers = ("readers of Parquet", command("make", "readers"))
-        loggers = ("real loggers", command("make", "test-loggers"))
-        application = ("real application", command("make", "test-real-app"))
-        packages = ("packages", command("make", "test-packages"))
-        deployments = ("deployments", command("make", "test-deploy"))
-        kafka = ("Kafka with our OpenSSL", command("make", "test", "IN=e2e", "ONLY=kafka_access"))
-        return [tools, build, tests, kafka, readers, loggers, application, packages, deployments]
+        return [
+            tools,
+            build,
+            tests,
+            ("Kafka with our OpenSSL", command("make", "test", "IN=e2e", "ONLY=kafka_access")),
+            ("readers of Parquet", command("make", "readers")),
+            ("real loggers", command("make", "test-loggers")),
+            ("real senders", command("make", "test-senders")),
+            ("real application", command("make", "test-real-app")),
+            ("packages", command("make", "test-packages")),
+            ("deployments", command("make", "test-deploy")),
+        ]
     lint: list[Step] = [
         tools,
         (RUST_FORMAT, command(*cargo.CARGO, "fmt", "--all", "--check")),

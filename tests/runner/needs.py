@@ -46,6 +46,12 @@ def for_interop(probe: str, package: str) -> Need:
     return Need(probe, package=package, goal="interop")
 
 
+def go_library(repository: str) -> Need:
+    """Returns the need for Debian's sources of a repository on GitHub."""
+    package = f"golang-github-{repository.lower().replace('/', '-')}-dev"
+    return for_interop(f"test -d /usr/share/gocode/src/github.com/{repository}", package)
+
+
 MOUNT = 'd=$(mktemp -d); trap \'rmdir "$d"\' EXIT; mount -t tmpfs probe "$d" && umount "$d"'
 # The files of version 2 and version 1, as in tests/support/memory_limit.rs.
 CGROUP = """for f in needle-$$/memory.max memory/needle-$$/memory.limit_in_bytes; do
@@ -106,6 +112,13 @@ NEEDS = {
     "Alertmanager": for_interop(any_of("prometheus-alertmanager"), "prometheus-alertmanager"),
     "promtool": for_interop(any_of("promtool"), "prometheus"),
     "Redis": for_interop(any_of("redis-server"), "redis-server"),
+    "Go": for_interop(any_of("go"), "golang-go"),
+    "Docker's sources": go_library("docker/docker"),
+    "FIFOs for Go": go_library("containerd/fifo"),
+    "Fluentd for Go": go_library("fluent/fluent-logger-golang"),
+    "GELF for Go": go_library("Graylog2/go-gelf"),
+    "syslog for Go": go_library("RackSec/srslog"),
+    "UUIDs for Go": go_library("google/uuid"),
     # tests/tools.sh installs them.
     "outside clients": Need(goal="interop"),
     "object stores": Need(goal="interop"),
