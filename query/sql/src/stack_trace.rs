@@ -79,7 +79,12 @@ impl<'a> StackTrace<'a> {
     /// What stands behind the type of the exception on its line.
     pub(crate) fn message_of(self, kind: &str) -> Option<&'a str> {
         let text = self.cause().unwrap_or(self).0;
-        let mut found = text.lines().filter_map(|line| line.split_once(kind)?.1.strip_prefix(": "));
+        let mut found = text.lines().filter_map(|line| {
+            let (_, rest) = line.split_once(kind)?;
+            // Rails writes `KeyError (no cart):`.
+            let in_brackets = rest.strip_prefix(" (").map(|it| it.strip_suffix("):").unwrap_or(it));
+            rest.strip_prefix(": ").or(in_brackets)
+        });
         if self.is_python() { found.next_back() } else { found.next() }
     }
 
@@ -129,6 +134,13 @@ fn name_of(frame: &Captures<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_message_may_stand_in_brackets() {
+        let trace = StackTrace("ZeroDivisionError (divided by 0):\napp/models/cart.rb:3:in `/'");
+        assert_eq!(trace.message_of("ZeroDivisionError"), Some("divided by 0"));
+        assert_eq!(trace.frames(), ["models/cart.rb /"]);
+    }
 
     #[test]
     fn the_place_has_the_line_in_each_language() {
