@@ -18,6 +18,7 @@ mod parts;
 mod repeated_hour;
 mod scan;
 mod written;
+mod years;
 mod zone_words;
 mod zones;
 
@@ -34,6 +35,7 @@ pub(crate) use self::local_time::LocalClock;
 use self::partial::{Arrangement, Order, Step};
 use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
+use self::years::Years;
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
 use crate::notes;
@@ -83,6 +85,7 @@ struct Seen {
     zone_uses: OnceCell<Arc<ZoneUses>>,
     /// Whether most times of the lines have `AM` or `PM`.
     has_halves: OnceCell<bool>,
+    years: OnceCell<Arc<Years>>,
     local_clock: Cell<LocalClock>,
     /// Both readings of the last time that had two.
     fold: Cell<Option<Fold>>,
@@ -198,14 +201,26 @@ impl<'t> TimestampParser<'t> {
 
     /// The instant of the time that `text` begins with.
     fn place(&self, text: &str, written: &Written) -> Option<UnixNanos> {
+        let time = self.place_in_zone(text, written)?;
+        if !matches!(written.date, WrittenDate::MonthDay(..)) {
+            return Some(time);
+        }
+
+        // A date without a year that is still ahead comes from a wrong clock or zone.
+        let present = self.arrival.max(self.envelope.get().unwrap_or(self.arrival));
+        Some(UnixNanos(time.0.saturating_sub(partial::zone_ahead_ns(time, present))))
+    }
+
+    /// Reads a time in the zone that it names, or that its envelope or its request shows.
+    fn place_in_zone(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         let area = written.area.and_then(|area| TimeZone::get(text.get(area..written.end)?).ok());
         if let Some(zone) = area {
             let parser = TimestampParser { zone, zone_is_told: true, ..self.clone() };
-            let time = parser.in_order(written, parser.time_of(written)?);
+            let time = parser.in_order(written, parser.time_of(text, written)?);
             self.seen.last_in_fold.set(parser.seen.last_in_fold.get());
             return Some(time);
         }
-        let time = self.time_of(written)?;
+        let time = self.time_of(text, written)?;
         let has_zone = written.offset_seconds.is_some() || written.epoch.is_some();
         if has_zone && !written.zone_name.is_some_and(zones::has_several_meanings) {
             return Some(time);
@@ -255,7 +270,7 @@ impl<'t> TimestampParser<'t> {
         })
     }
 
-    fn time_of(&self, written: &Written) -> Option<UnixNanos> {
+    fn time_of(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         if written.epoch.is_some() {
             return written.epoch;
         }
@@ -274,7 +289,9 @@ impl<'t> TimestampParser<'t> {
                 self.arrangement.set(Some(arrangement));
                 arrangement.date(numbers)?
             }
-            WrittenDate::MonthDay(..) | WrittenDate::None => return self.time_of_partial(written),
+            WrittenDate::MonthDay(..) | WrittenDate::None => {
+                return self.time_of_partial(text, written);
+            }
         };
         self.on(written, date)
     }
@@ -307,28 +324,36 @@ impl<'t> TimestampParser<'t> {
             .map(|(_, it)| it)
     }
 
-    fn time_of_partial(&self, written: &Written) -> Option<UnixNanos> {
+    fn time_of_partial(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         let step = Step::of(written.date);
         let at = |date| self.at_date_or_year(written, date);
         if let Some(envelope) = self.envelope.get() {
             return step.nearest(self.local_days(envelope), envelope, at);
         }
-        let has_zone = self.zone_is_told || written.offset_seconds.is_some();
+        if step == Step::Year
+            && let Some(time) = self.time_by_line(text, written)
+        {
+            return Some(time);
+        }
+
+        // Any other time follows the one that was read before it.
         let kept = &self.orders[step as usize];
         let order = kept.get().or_else(|| self.order_of_lines(written, step))?.next(at)?;
-        kept.set(Some(order));
-        let ahead = if has_zone || step == Step::Day { 0 } else { self.ahead_ns.get() };
-        Some(UnixNanos(order.time.0 - ahead))
+        if step == Step::Day {
+            kept.set(Some(order));
+            return Some(order.time);
+        }
+
+        let (_, time) = self.latest_year(written, order.time)?;
+        kept.set(Some(Order { step, day: self.local_days(time), time }));
+        let ahead_ns = if self.has_zone(written) { 0 } else { self.ahead_ns.get() };
+        Some(UnixNanos(time.0.saturating_sub(ahead_ns)))
     }
 
     /// Where the first partial time stands, so that the last of the lines is in the past.
     fn order_of_lines(&self, first: &Written, step: Step) -> Option<Order> {
         let today = self.local_days(self.end.get());
-        let latest = self
-            .end
-            .get()
-            .0
-            .saturating_add(step.ahead_ns(self.zone_is_told || first.offset_seconds.is_some()));
+        let latest = self.end.get().0.saturating_add(step.ahead_ns(self.has_zone(first)));
         let begin = Order { step, day: today, time: UnixNanos(0) };
         let mut last = begin.next(|date| self.at_date_or_year(first, date))?;
         let times = || {

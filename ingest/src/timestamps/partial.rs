@@ -81,7 +81,7 @@ impl Step {
     }
 
     /// How far lines stand in disorder before it means that a year or a day has passed.
-    fn disorder_ns(self) -> i64 {
+    pub(super) fn disorder_ns(self) -> i64 {
         match self {
             Step::Day => HOUR_NS,
             Step::Year => 7 * DAY_NS,
