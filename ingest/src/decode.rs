@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use needle_storage::{DecodedRequest, RawRequest};
 
+use crate::boundaries::Boundary;
 use crate::ids::IdFinder;
 use crate::line_formats::LineFormatCache;
 use crate::notes::{is_of_earlier_version, is_replayed};
@@ -56,6 +57,8 @@ pub(crate) struct DecodeResult {
     pub(crate) derived_texts: DerivedTexts,
     /// The records of earlier requests that it continues, by the place of the next line.
     pub(crate) continued: Vec<(usize, EarlierPart)>,
+    /// The decisions about its lines, if it was read by a plan.
+    pub(crate) boundaries: Vec<Boundary>,
 }
 
 /// Why a whole body was rejected.

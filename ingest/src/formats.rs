@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use needle_storage::{DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
+use crate::boundaries::{self, Doubt, Plan};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::notes::{self, READER_VERSION};
 use crate::policy::PolicyOutcome;
@@ -38,17 +39,12 @@ impl RequestDecoder for Decoder {
         request: &RawRequest,
         records_max: usize,
     ) -> Result<DecodedRequest, String> {
-        let mut request = notes::replayed(request);
-        let first = self.read(&request).map_err(|error| error.to_string())?;
-        let mut decoded = first.decoded;
-        // A retention that was shortened since must not reject what was accepted.
-        if first.rejections.count > 0 && decoded.records.num_rows() < records_max {
-            notes::note_any_age(&mut request);
-            let all = RequestDecoder::decode(self, &request)?;
-            if all.records.num_rows() == records_max {
-                decoded = all;
-            }
-        }
+        let request = notes::replayed(request);
+        let decoded = match notes::is_of_older_reader(&request) {
+            true => self.replay_older(request, records_max),
+            false => self.replay(request, records_max),
+        };
+        let mut decoded = decoded.map_err(|error| error.to_string())?;
         lines::fold(&mut decoded, records_max);
         Ok(decoded)
     }
@@ -126,6 +122,73 @@ impl Decoder {
     pub(crate) fn note_arrival(&self, request: &mut RawRequest) {
         self.line_formats.add_to(request);
         notes::note_arrival(request);
+    }
+
+    /// Reads a request of the log as on arrival.
+    fn replay(&self, mut request: RawRequest, ids: usize) -> Result<DecodedRequest, DecodeError> {
+        let first = self.read(&request)?;
+
+        // A retention that was shortened since must not reject what was accepted.
+        if first.rejections.count > 0 && first.decoded.records.num_rows() < ids {
+            notes::note_any_age(&mut request);
+            let all = self.read(&request)?.decoded;
+            if all.records.num_rows() == ids {
+                return Ok(all);
+            }
+        }
+        Ok(first.decoded)
+    }
+
+    /// Finds a reading with so many records for a request that an older reader has accepted.
+    fn replay_older(&self, request: RawRequest, ids: usize) -> Result<DecodedRequest, DecodeError> {
+        // That reader may have found another time, service or size for a record. So the limits
+        // apply only if they explain the number of ids.
+        for (finds_tables, has_limits) in
+            [(true, false), (true, true), (false, false), (false, true)]
+        {
+            let plan = Plan { has_limits, finds_tables, ..Plan::default() };
+            let decoded = self.read_to_fit(&request, plan, ids, Doubt::Strong)?;
+            if decoded.records.num_rows() == ids {
+                return Ok(decoded);
+            }
+        }
+        if notes::is_of_earlier_version(&request) {
+            return self.replay(request, ids);
+        }
+
+        // Nothing explains the number, so all text is kept and any boundary may move.
+        self.read_to_fit(
+            &request,
+            Plan { finds_tables: true, ..Plan::default() },
+            ids,
+            Doubt::Slight,
+        )
+    }
+
+    /// Reads a request, and reads it again if other boundaries fit its ids better.
+    fn read_to_fit(
+        &self,
+        request: &RawRequest,
+        plan: Plan,
+        ids: usize,
+        doubt_min: Doubt,
+    ) -> Result<DecodedRequest, DecodeError> {
+        let read = self.read(&notes::with_plan(request, &plan))?;
+        let records = read.decoded.records.num_rows();
+        let Some(begins) = boundaries::fit(&read.boundaries, records, ids, doubt_min) else {
+            return Ok(read.decoded);
+        };
+        drop(read);
+
+        // A reversed decision may change those behind it, which only a new reading shows.
+        let reversed = Plan { reverses_doubtful: true, ..plan.clone() };
+        let decoded = self.read(&notes::with_plan(request, &reversed))?.decoded;
+        if decoded.records.num_rows() == ids {
+            return Ok(decoded);
+        }
+        drop(decoded);
+
+        Ok(self.read(&notes::with_plan(request, &Plan { begins, ..plan }))?.decoded)
     }
 
     fn read(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {

@@ -2,6 +2,7 @@
 
 mod body;
 mod body_buffer;
+mod boundaries;
 mod compression;
 mod cpu_pool;
 mod decode;

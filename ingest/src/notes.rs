@@ -8,11 +8,12 @@ use std::net::IpAddr;
 use needle_storage::model::Signal;
 use needle_storage::{RawRequest, Retention};
 
+use crate::boundaries::Plan;
 use crate::open_records::EarlierPart;
 
 /// Raise it when a release finds other records in a body than the release before it. Older nodes
 /// of a cluster then leave such bodies to newer ones.
-pub(crate) const READER_VERSION: u32 = 3;
+pub(crate) const READER_VERSION: u32 = 4;
 
 /// The version of the reader that has accepted a request of logs. Versions 1 and 2 wrote none.
 const READER: &str = "note.reader";
@@ -22,6 +23,8 @@ const REPLAYED: &str = "note.replayed";
 const CONTINUED: &str = "note.continued";
 /// Marks a request whose records are accepted whatever their age is.
 const ANY_AGE: &str = "note.any-age";
+/// The plan by which replay reads a request, as JSON. It is never stored.
+const PLAN: &str = "note.plan";
 /// The address of the client. It is never stored.
 const CLIENT: &str = "note.client";
 
@@ -38,8 +41,10 @@ pub(crate) fn note_client(request: &mut RawRequest, client: Option<ClientAddress
 /// says about its lines.
 pub(crate) fn client_key(request: &RawRequest) -> Option<u64> {
     let is_arriving = request.option(READER).is_some() && !is_replayed(request);
-    let sender = (&request.tenant, &request.service, &request.options);
-    is_arriving.then(|| ahash::RandomState::with_seeds(5, 6, 7, 8).hash_one(sender))
+    let hasher = ahash::RandomState::with_seeds(5, 6, 7, 8);
+    // A sum does not depend on the order of the options.
+    let options = request.options.iter().map(|it| hasher.hash_one(it)).fold(0, u64::wrapping_add);
+    is_arriving.then(|| hasher.hash_one((&request.tenant, &request.service, options)))
 }
 
 /// Makes the notes of a request that was decoded those that the log stores.
@@ -86,6 +91,30 @@ pub(crate) fn replayed(request: &RawRequest) -> RawRequest {
 
 pub(crate) fn is_replayed(request: &RawRequest) -> bool {
     request.option(REPLAYED).is_some()
+}
+
+/// Copies a request of the log, and notes the plan by which it is read.
+pub(crate) fn with_plan(request: &RawRequest, plan: &Plan) -> RawRequest {
+    let mut request = request.clone();
+    let json = serde_json::to_string(plan).expect("a plan is a plain struct");
+    request.options.push((PLAN.to_owned(), json));
+    if !plan.has_limits {
+        note_any_age(&mut request);
+    }
+    request
+}
+
+/// The plan by which a request is read.
+pub(crate) fn plan(request: &RawRequest) -> Option<Plan> {
+    serde_json::from_str(request.option(PLAN)?).ok()
+}
+
+/// Whether any reader before this one has accepted a request of logs.
+pub(crate) fn is_of_older_reader(request: &RawRequest) -> bool {
+    let version = request.option(READER).and_then(|version| version.parse().ok());
+    is_replayed(request)
+        && request.format.signal() == Signal::Logs
+        && version < Some(READER_VERSION)
 }
 
 /// Whether a reader has accepted the request that made one record of each message of a protocol.

@@ -8,7 +8,9 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arrow::array::RecordBatch;
-use needle_storage::model::{CONTINUES_KEY, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos};
+use needle_storage::model::{
+    CONTINUES_KEY, RecordsView, STACK_TRACE_KEY, Signal, TraceId, UnixNanos,
+};
 use serde::{Deserialize, Serialize};
 
 /// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
@@ -21,6 +23,7 @@ const BYTES_MAX: usize = 32 << 20;
 
 /// What a record shows of the lines that may follow it.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Tail {
     /// Its first line was indented itself, and was no frame of a stack trace.
     pub(crate) is_indented: bool,
@@ -28,6 +31,20 @@ pub(crate) struct Tail {
     pub(crate) is_trace: bool,
     /// The next line says what this one announced.
     pub(crate) takes_next: bool,
+    pub(crate) stage: Stage,
+}
+
+/// How far the text of a record has come towards a stack trace.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Stage {
+    /// It has only a head or tags.
+    Empty,
+    #[default]
+    Message,
+    /// The message of an exception has begun, and its bracket is still open.
+    OpenException,
+    /// It has an exception or a frame.
+    Thrown,
 }
 
 /// What decides whether a line of the next request belongs to a record.
@@ -81,6 +98,12 @@ impl EarlierPart {
             end,
             arrival: arrival.0,
         }
+    }
+
+    /// Whether a text is one of its request ids, or its trace id.
+    pub(crate) fn has_id(&self, id: &str) -> bool {
+        self.request_ids.iter().any(|own| own.eq_ignore_ascii_case(id))
+            || self.trace_id.is_some_and(|own| TraceId(own).to_string() == id)
     }
 
     fn bytes(&self) -> usize {

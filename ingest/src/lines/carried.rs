@@ -26,7 +26,7 @@ impl<'t> InputReader<'_, '_, 't> {
             return None;
         }
         let (_, line) = carrier::line_of(fields)?;
-        let key = || Inputs::key(self.input.key ^ source, carrier::source_names(fields));
+        let key = || Inputs::key(self.input.key ^ source, fields);
         let is_carried = carrier > Carrier::Unknown
             || format.is_some_and(|format| format.matches(&line))
             || self.times.begins_log_line(&line)

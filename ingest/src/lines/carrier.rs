@@ -213,12 +213,9 @@ pub(crate) fn has_own_fields(fields: &[Field<'_>]) -> bool {
     !fields.iter().all(|field| is_known(&field.key))
 }
 
-/// The keys and values that tell the source of a line from others.
-pub(super) fn source_names<'f>(
-    fields: &'f [Field<'_>],
-) -> impl Iterator<Item = (&'f str, Cow<'f, str>)> {
-    let names = fields.iter().filter(|field| names_source(&field.key));
-    names.map(|field| (&*field.key, field.value.to_text()))
+/// The fields that tell the source of a line from others.
+pub(super) fn source_names<'f>(fields: &'f [Field<'f>]) -> impl Iterator<Item = &'f Field<'f>> {
+    fields.iter().filter(|field| names_source(&field.key))
 }
 
 /// The keys of what runs a program begin with these.
@@ -293,7 +290,8 @@ impl TimestampParser<'_> {
     pub(super) fn begins_log_line(&self, text: &str) -> bool {
         // A record within a record: some shippers wrap what they found.
         if text.starts_with("{\"") && text.trim_end().ends_with('}') {
-            return ["\"msg\"", "\"message\"", "{\"log\":"].iter().any(|key| text.contains(key));
+            return ["\"msg\"", "\"message\"", "{\"log\":"].iter().any(|key| text.contains(key))
+                || text.contains("\"log\":") && text.contains("\"stream\":");
         }
         let first = text.split(' ').next().unwrap_or_default();
         !first.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::fields::Field;
-use super::keys::role_of;
+use super::keys::{Role, role_of};
 use crate::severity::severity_of_word;
 
 /// The columns of the rows that follow.
@@ -102,9 +102,12 @@ pub(super) fn csv<'t>(line: &'t str, next: &str) -> Option<Columns<'t>> {
             // The last cell of the row may go on in the next line.
             let row = cells(next, separator).len();
             let is_open = memchr::memchr_iter(b'"', next.as_bytes()).count() % 2 == 1;
-            let known = names.iter().filter(|name| role_of(&plain(name)).is_some()).count();
-            let is_header = names.len() > 2
-                && known > 1
+
+            // Two words with a comma are a header only if they name the time and the message.
+            let roles =
+                Vec::from_iter(names.iter().filter_map(|name| Some(role_of(&plain(name))?.role)));
+            let is_log = roles.contains(&Role::Time) && roles.contains(&Role::Text);
+            let is_header = (is_log || names.len() > 2 && roles.len() > 1)
                 && names.iter().all(is_name)
                 && (row == names.len() || is_open && row < names.len());
             is_header.then(|| Columns {

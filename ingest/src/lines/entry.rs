@@ -134,7 +134,10 @@ impl<'t> Entry<'t> {
         weight: Weight<'_>,
         times: &TimestampParser<'_>,
     ) {
-        let roles = candidates(&fields, weight.keys);
+        // The place of a key shows something only in the line of a logger.
+        let mut roles = candidates(&fields, weight.keys);
+        roles.sort_by_key(|it| (it.key.role, it.rank, it.key.order));
+
         let [level, time, service] = self.offer_keys(&fields, &roles, true, weight, times);
         remove(&mut fields, [level, time, service, None]);
         self.add_fields(fields);

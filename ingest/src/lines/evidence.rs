@@ -121,7 +121,8 @@ impl Grounds {
     }
 }
 
-fn agrees(envelope: UnixNanos, line: UnixNanos) -> bool {
+/// Whether the time of a line names the same moment as that of its envelope.
+pub(super) fn agrees(envelope: UnixNanos, line: UnixNanos) -> bool {
     (-LEAD_MAX_NS..=DELAY_MAX_NS).contains(&(i128::from(envelope.0) - i128::from(line.0)))
 }
 

@@ -5,15 +5,17 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::hash::{BuildHasher as _, Hasher as _};
 use std::ops::Range;
 
 use needle_storage::model::colours::colour_codes;
 
+use super::carrier::source_names;
+use super::fields::Field;
 use super::kind::Kind;
 use super::messages::Message;
 use super::opening::SOURCE_HASHER;
 use super::parts::goes_on;
+use super::unordered::hash_fields;
 use crate::timestamps::TimestampParser;
 
 /// What separates the lines of an input.
@@ -50,7 +52,7 @@ impl<'t> Input<'t> {
 
     /// The input of a body. With `is_raw` it keeps its colour codes.
     pub(super) fn of_body(text: &'t str, message: Message<'t>, is_raw: bool) -> Input<'t> {
-        let mut input = Input::new(Framing::Body, message.origin.key);
+        let mut input = Input::new(Framing::Body, message.origin.source_key());
         if is_raw || colour_codes(text).next().is_none() {
             input.text = Cow::Borrowed(text);
         } else {
@@ -150,12 +152,9 @@ pub(super) struct Inputs<'t> {
 }
 
 impl<'t> Inputs<'t> {
-    /// The key of the input whose lines lie within another, and have these names around them.
-    pub(super) fn key(outer: u64, names: impl Iterator<Item = impl std::hash::Hash>) -> u64 {
-        let mut hasher = SOURCE_HASHER.build_hasher();
-        hasher.write_u64(outer);
-        names.for_each(|name| name.hash(&mut hasher));
-        hasher.finish()
+    /// The key of the input whose lines lie within another, and have this envelope.
+    pub(super) fn key(outer: impl std::hash::Hash, envelope: &[Field<'_>]) -> u64 {
+        SOURCE_HASHER.hash_one((outer, hash_fields(source_names(envelope))))
     }
 
     pub(super) fn has(&self, key: u64) -> bool {

@@ -12,7 +12,7 @@ use super::entry::{self, Entry};
 use super::evidence::Evidence;
 use super::fields::{Field, bytes_of, to_json};
 use super::input::{Framing, Input, Inputs};
-use super::join::{self, RepeatedHead, Tail};
+use super::join::{self, RepeatedHead, Stage, Tail};
 use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
 use super::opening::{BARE_SOURCE, Opened};
 use super::piece::{Content, Line, Lines, Piece};
@@ -22,6 +22,7 @@ use super::settled::{SourceForm, Token};
 use super::splitter::Splitter;
 use super::text::{Parsed, TextReader};
 use super::votes::Votes;
+use crate::boundaries::Doubt;
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::{CompiledFormat, LineFormats};
 use crate::timestamps::TimestampParser;
@@ -60,7 +61,9 @@ pub(super) fn read(
         reader.read()?;
     }
     let InputReader { request, waiting, carried, .. } = reader;
-    waiting.into_iter().for_each(|record| request.append(input, record));
+    for record in waiting {
+        request.append(input, record);
+    }
     carried.all.into_iter().try_for_each(|carried| read(request, &carried, depth + 1))
 }
 
@@ -137,13 +140,15 @@ impl<'t> InputReader<'_, '_, 't> {
         let format = self.format_of(input.messages[0].entry.service.as_deref());
         let is_late =
             !self.times.is_of_earlier_version && is_backlog(input, &mut self.texts(0, format));
-        if is_late {
-            input.messages.iter().filter_map(|it| it.entry.time).max().inspect(|last| {
-                self.times.note_end(*last);
-            });
+        if is_late && let Some(last) = input.messages.iter().filter_map(|it| it.entry.time).max() {
+            self.times.note_end(last);
         }
+
         let mut splitter = Splitter::new(input, self.times, format, is_late);
         splitter.splits_lists = input.framing == Framing::Body || !self.times.is_of_earlier_version;
+        splitter.finds_tables = self.request.review.as_ref().is_none_or(|it| it.plan.finds_tables);
+
+        // The pieces of a window vote on the form of their source before they are read.
         let mut has_more = true;
         let mut has_only_objects = true;
         let mut window = 0;
@@ -169,6 +174,7 @@ impl<'t> InputReader<'_, '_, 't> {
     fn piece(&mut self, piece: Piece<'t>) -> Result<(), DecodeError> {
         let Piece { lines, entry, opened, content } = piece;
         let around = Around { source: self.source(opened.source), lines, entry, opened };
+        self.review_envelope(&around);
         match content {
             Content::Text(text) => self.line(around, text),
             Content::Fields(fields, form) => self.fields(around, fields, form),
@@ -202,6 +208,7 @@ impl<'t> InputReader<'_, '_, 't> {
     fn settle(&mut self, pieces: &[Piece<'_>]) {
         /// So many heads of another form start a new vote.
         const MISSES_MAX: usize = 16;
+
         let mut voted = Vec::new();
         for piece in pieces {
             let at = self.source(piece.opened.source);
@@ -214,10 +221,14 @@ impl<'t> InputReader<'_, '_, 't> {
                 }
                 _ => continue,
             };
+
+            // Another logger has taken over the source.
             if source.misses > MISSES_MAX {
                 source.votes = Votes::default();
                 source.misses = 0;
             }
+
+            // Only a line that may begin a record votes.
             if source.votes.is_open()
                 && !text.is_empty()
                 && (!join::continues(Tail::default(), text) || join::is_padded(text))
@@ -225,9 +236,14 @@ impl<'t> InputReader<'_, '_, 't> {
                 let mut budget = DecodeBudget::new(&self.request.decoder.settings, text.len());
                 source.votes.add(text, self.times, &mut budget);
                 source.form.keys.add_pairs(text);
-                voted.extend((!std::mem::replace(&mut source.has_new_votes, true)).then_some(at));
+                if !source.has_new_votes {
+                    source.has_new_votes = true;
+                    voted.push(at);
+                }
             }
         }
+
+        // The votes of a source are counted once for all pieces.
         for at in voted {
             let source = &mut self.sources[at];
             source.form = source.votes.form(std::mem::take(&mut source.form.keys));
@@ -310,15 +326,18 @@ impl<'t> InputReader<'_, '_, 't> {
         form: &'static str,
     ) -> Result<(), DecodeError> {
         let format = self.format_of_fields(&around.entry, &fields);
-        if self.is_dumped(&around, &fields, format) {
+        if self.is_dumped(&around, &fields, format) && self.takes_object(&around, format) {
             return self.join_object(around);
         }
+
         let Around { source, lines, entry, opened } = around;
         let is_member = lines.first.start == lines.first.end;
         let member = is_member.then(|| to_json(&fields));
         if is_member {
             self.request.budget.rows(usize::from(self.input.framing == Framing::Messages))?;
         }
+
+        // The line within the object of a shipper is read later, with the others of its source.
         let carrier = Carrier::of(&fields).filter(|_| self.depth < CARRIERS_MAX);
         let key = carrier.and_then(|it| self.key_of_carried(it, &fields, opened.source, format));
         let mut record = Record::new(entry, lines, self.input);
@@ -328,6 +347,7 @@ impl<'t> InputReader<'_, '_, 't> {
             self.close(source);
             return self.carry(record, carrier, key, fields);
         }
+
         self.count(opened.name, form)?;
         record.merged = merged_line(&fields).map(str::to_owned);
         if is_member {
@@ -340,6 +360,14 @@ impl<'t> InputReader<'_, '_, 't> {
         self.finish_entry(source, entry, stamp, opened.inner > 0);
         self.begin(source, record);
         Ok(())
+    }
+
+    /// Whether its envelope lets an object join the open record.
+    fn takes_object(&mut self, around: &Around<'t>, format: Option<&CompiledFormat>) -> bool {
+        let stamp = self.open(around.source).and_then(|record| record.open?.time);
+        format.is_some_and(|format| format.first_line.is_some())
+            || self.may_follow(around, "", Tail::default(), stamp)
+            || !self.review_boundary(around, true, Doubt::Strong)
     }
 
     /// The format of the sender if it names the key of the service, else that of the service.
@@ -357,9 +385,10 @@ impl<'t> InputReader<'_, '_, 't> {
 
     /// Reads a line of text.
     fn line(&mut self, around: Around<'t>, text: Cow<'t, str>) -> Result<(), DecodeError> {
-        if text.trim().is_empty() && self.is_gap(&around) {
+        if text.trim().is_empty() && self.is_gap(&around) && !self.review_gap(&around) {
             return Ok(());
         }
+
         if let Some(earlier) = self.earlier_part(&around, &text) {
             self.count(around.opened.name, "text")?;
             let mut record = Record::new(around.entry, around.lines, self.input);
@@ -367,6 +396,8 @@ impl<'t> InputReader<'_, '_, 't> {
             self.begin(around.source, record);
             return Ok(());
         }
+
+        // A text of several parts does not outlive this call, so its entry is copied.
         let format = self.format_of(around.entry.service.as_deref());
         let times = self.times;
         let stamp = around.entry.stamp();
@@ -396,19 +427,28 @@ impl<'t> InputReader<'_, '_, 't> {
         format: Option<&'t CompiledFormat>,
         entry: &mut Entry<'x>,
     ) -> Result<Option<(OpenEnd, usize)>, DecodeError> {
-        let parsed = match self.decide(around, text, format)? {
+        let mut decision = self.decide(around, text, format)?;
+        if self.request.review.is_some() {
+            decision = self.review_line(around, text, format, decision)?;
+        }
+        let parsed = match decision {
             Decision::Join(text) => {
                 return self.join(around, around.lines.clone(), text).map(|()| None);
             }
             Decision::Begin(parsed) => parsed,
         };
         self.count(around.opened.name, parsed.name())?;
+
+        // The head shows which lines may follow, and whether the form of the source still fits.
         let mut open = OpenEnd { tail: Tail::of(text), ..OpenEnd::of(entry) };
         let mut takes_plain = matches!(parsed, Parsed::Configured(_));
         let mut head_bytes = 0;
         if let Parsed::Message(head) = &parsed {
             head_bytes = head.end;
             open.level_at = head.level_at;
+            if join::untagged(&text[head.end..]).trim_start().is_empty() {
+                open.tail.stage = Stage::Empty;
+            }
             if head.is_complete() {
                 open.names_end = Some(head.names_end);
                 open.repeated = RepeatedHead::of(&text[head.names_end..]);
@@ -471,10 +511,16 @@ impl<'t> InputReader<'_, '_, 't> {
         let time = around.entry.time;
         let open = record.open.map(|open| OpenEnd { tail: open.tail.after(text), time, ..open });
         if record.bytes + lines.bytes() < bytes_max {
+            // Tags alone are no message.
+            let is_empty = record.open.is_some_and(|open| open.tail.stage == Stage::Empty);
+            if is_empty && record.entry.text().is_some_and(|own| join::untagged(own).is_empty()) {
+                record.entry.set_text("");
+            }
             record.open = open;
             record.join(lines, text);
             return Ok(());
         }
+
         let mut next = Record::new(record.entry.without_fields(), lines, input);
         next.entry.set_text(text.to_owned());
         next.sender.clone_from(&record.sender);

@@ -3,12 +3,14 @@
 //! - It is indented, or it has the syntax of a stack trace ([`continues`]).
 //! - It repeats the head of the record before a line of a stack trace ([`RepeatedHead`]), or
 //!   before a part of a message of PostgreSQL ([`detail_of`]).
+//! - It repeats the tags of the record before a line of a stack trace ([`Tagged`]).
 //! - The records of its source begin with a head, and it has no mark of a record ([`is_own`]).
 
 use super::groups::is_ids;
 use super::head::Head;
+use super::ruby;
 use super::settled::Token;
-pub(super) use crate::open_records::Tail;
+pub(super) use crate::open_records::{Stage, Tail};
 use crate::severity::severity_of_word;
 
 impl Tail {
@@ -31,7 +33,31 @@ impl Tail {
                 || is_of_trace(line) && !is_exception(line));
         // Rust writes the reason of a panic on the line below it.
         let takes_next = line.ends_with(':') && is_rust_panic(line);
-        Tail { is_trace: begins || goes_on, takes_next, ..self }
+        Tail { is_trace: begins || goes_on, takes_next, stage: self.stage_after(line), ..self }
+    }
+
+    fn stage_after(self, line: &str) -> Stage {
+        let is_of_exception = self.stage == Stage::OpenException
+            || self.stage == Stage::Empty && ruby::exception_class(line).is_some();
+        if self.stage == Stage::Thrown
+            || is_of_stack(line)
+            || is_of_exception && line.ends_with("):")
+        {
+            Stage::Thrown
+        } else if is_of_exception {
+            Stage::OpenException
+        } else {
+            Stage::Message
+        }
+    }
+
+    /// Whether a line is inside a stack trace. The first line of a trace is not.
+    pub(super) fn has_inside(self, line: &str) -> bool {
+        let has_begun = matches!(self.stage, Stage::OpenException | Stage::Thrown);
+        let begins_next = || is_exception(line) || line.starts_with(TRACEBACK);
+        is_of_stack(line)
+            || (self.is_trace || self.takes_next || has_begun && !begins_next())
+                && continues(self, line)
     }
 
     pub(super) fn is_indented(self) -> bool {
@@ -44,7 +70,9 @@ impl Tail {
 
     /// Whether a line that looks like a level and a message is of a stack trace: `Error: no card`.
     pub(super) fn takes(self, line: &str) -> bool {
-        self.takes_next || is_of_trace(line) || self.is_trace && is_error(line)
+        self.takes_next
+            || is_of_trace(line)
+            || self.is_trace && (is_error(line) || is_within_stack(line))
     }
 }
 
@@ -64,13 +92,66 @@ pub(super) fn continues(tail: Tail, line: &str) -> bool {
     tail.takes_next
         || is_of_trace(line)
         || is_closing(line)
-        || tail.is_trace && (is_error(line) || is_within_stack(line))
+        || ruby::is_frame(line)
+        || tail.stage == Stage::Thrown && line == "Causes:"
+        || tail.stage == Stage::Empty && ruby::exception_class(line).is_some()
+        || tail.stage == Stage::OpenException && Tagged::of(line).is_none()
+        || tail.is_trace && (is_error(line) || is_within_stack(line) || closes_string(line))
 }
 
-/// Whether an indented line is a frame of a stack trace.
+/// Whether a line ends the JSON string that a stack trace stands in: `"} {"request_id":"7f3a"}`.
+pub(super) fn closes_string(line: &str) -> bool {
+    matches!(line.as_bytes(), [b'"', b'}' | b']' | b',', ..])
+}
+
+/// Whether a line begins a stack trace. The name of an exception does so only before a frame.
+pub(super) fn begins_trace(line: &str, next: &str) -> bool {
+    !line.contains('\n')
+        && (is_of_trace(line) && !is_exception(line) || names_error(line) && is_of_stack(next))
+}
+
+/// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tagged<'l> {
+    pub(super) id: &'l str,
+    pub(super) text: &'l str,
+}
+
+impl<'l> Tagged<'l> {
+    pub(super) fn of(line: &'l str) -> Option<Tagged<'l>> {
+        let mut id = None;
+        let mut text = line;
+        while let Some((tag, rest)) = text.strip_prefix('[').and_then(|it| it.split_once(']')) {
+            let is_id = !tag.contains(' ') && tag.contains(char::is_alphanumeric) && is_ids(tag);
+            id = id.or(is_id.then_some(tag));
+            text = rest.strip_prefix(' ').unwrap_or(rest);
+        }
+        Some(Tagged { id: id?, text: text.trim_end() })
+    }
+
+    /// Whether it goes on with the stack trace of a record that has its id.
+    pub(super) fn continues(self, tail: Tail) -> bool {
+        let text = self.text;
+        let is_exception = || ruby::exception_class(text).is_some();
+        match tail.stage {
+            Stage::Empty => is_exception() || is_of_trace(text),
+            Stage::Message => is_of_stack(text),
+            Stage::OpenException | Stage::Thrown => {
+                text.is_empty() || is_exception() || ruby::is_place(text) || tail.has_inside(text)
+            }
+        }
+    }
+}
+
+/// Returns a line without its tags, if one of them is an id.
+pub(super) fn untagged(line: &str) -> &str {
+    Tagged::of(line).map_or(line, |tagged| tagged.text)
+}
+
+/// Whether a line is a frame of a stack trace.
 pub(super) fn is_of_stack(line: &str) -> bool {
     let text = line.trim_start();
-    is_frame(text) || text.starts_with("... ") && is_of_trace(text)
+    is_frame(text) || ruby::is_frame(text) || text.starts_with("... ") && is_of_trace(text)
 }
 
 /// Whether the blanks before a line fill the column of its level, as `%5p` and `%(levelname)8s` do.
@@ -202,7 +283,9 @@ fn is_frame(text: &str) -> bool {
 pub(super) fn exception_type(text: &str) -> Option<&str> {
     memchr::memchr(b'\n', text.as_bytes())?;
     let lines = || text.lines().map(|line| line.trim_start_matches([' ', '\t', '|']));
-    let first_frame = 1 + lines().skip(1).position(is_frame)?;
+    let Some(first_frame) = lines().skip(1).position(is_frame).map(|at| at + 1) else {
+        return ruby::exception_type(text);
+    };
     if text.contains(TRACEBACK) {
         let is_named = |line: &&str| is_error(line) && line.contains(char::is_uppercase);
         let errors = text.lines().skip(first_frame).map(|it| it.strip_prefix("  | ").unwrap_or(it));

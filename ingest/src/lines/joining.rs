@@ -8,13 +8,14 @@ use super::carrier::Carrier;
 use super::entry::{self, Level};
 use super::evidence::Evidence;
 use super::fields::Field;
+use super::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_within};
 use super::head::{self, Head};
-use super::input::{Framing, Inputs};
+use super::input::Framing;
 use super::input_reader::{Around, Decision, InputReader, Source};
-use super::join;
+use super::join::{self, Tagged, Tail};
 use super::kind::Kind;
 use super::open_end::OpenEnd;
-use super::opening::BARE_SOURCE;
+use super::opening::{BARE_SOURCE, SOURCE_HASHER};
 use super::records::Record;
 use super::text::Parsed;
 use crate::decode::DecodeError;
@@ -23,14 +24,9 @@ use crate::line_formats::CompiledFormat;
 use crate::open_records::EarlierPart;
 use crate::timestamps::lacks_year;
 
-/// A program writes a stack trace within this time.
-const TRACE_GAP_MAX_NS: u64 = 5_000_000_000;
-/// A logger writes a message of several lines at once, so its lines reach a runtime within this.
-const MESSAGE_GAP_MAX_NS: u64 = 250_000_000;
-
 impl<'t> InputReader<'_, '_, 't> {
     /// The open record of a line's source, if its envelope covers that of the line.
-    fn record_before(&mut self, around: &Around<'_>) -> Option<&mut Record<'t>> {
+    pub(super) fn record_before(&mut self, around: &Around<'_>) -> Option<&mut Record<'t>> {
         let input = self.input;
         let next = input.message(around.lines.first.number);
         let covers = |record: &&mut Record<'_>| {
@@ -47,29 +43,35 @@ impl<'t> InputReader<'_, '_, 't> {
         let own = self.sources[source].key;
         let is_named = self.input.framing == Framing::Messages || own != BARE_SOURCE;
         let client = self.request.client.filter(|_| is_named)?;
-        Some(Inputs::key(client, [self.input.key, own].into_iter()))
+        Some(SOURCE_HASHER.hash_one((client, self.input.key, own)))
     }
 
     /// The record of an earlier request that the first line of a source goes on with.
     pub(super) fn earlier_part(&mut self, around: &Around<'_>, text: &str) -> Option<EarlierPart> {
         let place = self.place_of(around.lines.first);
-        if self.sources[around.source].record.is_some() {
+
+        // An older reader may have seen several sources here, and noted a part for each.
+        if self.sources[around.source].record.is_some() && self.request.review.is_none() {
             return None;
         }
         let Some(source) = self.key_among_requests(around.source) else {
             return self.request.noted.remove(&place);
         };
-        let is_event = self.input.message(around.lines.first.number).is_event;
+
         let goes_on = |earlier: &EarlierPart| {
-            let gap =
-                earlier.end.stamp.zip(around.entry.time).map(|(last, it)| it.0.checked_sub(last));
-            let is_of_trace = || earlier.end.tail.takes(text) || join::is_of_stack(text);
-            let is_thrown = || earlier.end.takes_plain && join::names_error(text);
-            gap.is_none_or(|gap| gap.is_some_and(|gap| gap <= TRACE_GAP_MAX_NS))
-                && has_no_other_level(around, earlier.end.envelope_severity)
-                && (join::continues(earlier.end.tail, text) || is_thrown())
+            let end = earlier.end;
+            let stamp = end.stamp.map(UnixNanos);
+            let is_part = match Tagged::of(text) {
+                Some(tagged) => earlier.has_id(tagged.id) && tagged.continues(end.tail),
+                None => {
+                    join::continues(end.tail, text) || end.takes_plain && join::names_error(text)
+                }
+            };
+            is_part
+                && stamp.zip(around.entry.time).is_none_or(|(last, next)| last <= next)
+                && self.may_follow(around, text, end.tail, stamp)
+                && has_no_other_level(around, end.envelope_severity)
                 && !join::is_padded(text)
-                && (!is_event || earlier.end.tail.is_trace() || is_of_trace())
         };
         let earlier =
             self.request.decoder.open_records.of(source, self.times.arrival(), goes_on)?;
@@ -78,6 +80,36 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         self.request.continued.push((place, earlier.clone()));
         Some(earlier)
+    }
+
+    /// Whether its envelope lets a line join a record that has this tail and this last stamp.
+    pub(super) fn may_follow(
+        &self,
+        around: &Around<'_>,
+        text: &str,
+        tail: Tail,
+        stamp: Option<UnixNanos>,
+    ) -> bool {
+        let input = self.input;
+        let number = around.lines.first.number;
+        let is_inside = || match Tagged::of(text) {
+            Some(tagged) => tagged.continues(tail),
+            None => tail.has_inside(text),
+        };
+
+        // An event is complete, unless it is a line of a stack trace.
+        if input.message(number).is_event {
+            let next = if number < input.ends.len() { input.line(number) } else { "" };
+            if !is_inside() && !join::begins_trace(text, next) {
+                return false;
+            }
+        }
+
+        // A collector reads the lines of a file when it has time.
+        let is_read_later = around.entry.grounds.time == Evidence::Default;
+        is_within(stamp, around.entry.time, MESSAGE_GAP_MAX_NS)
+            || is_within(stamp, around.entry.time, TRACE_GAP_MAX_NS)
+                && (is_read_later || is_inside())
     }
 
     /// Whether a blank line is no record. An empty message of a protocol is one, unless it stands
@@ -93,10 +125,14 @@ impl<'t> InputReader<'_, '_, 't> {
         if input.framing == Framing::Body || is_like_docker {
             return !of_records;
         }
-        let is_of_file =
-            (message.may_be_late || message.carrier.is_some() || around.opened.inner > 0)
-                && message.whole.is_none()
-                && !of_records;
+
+        let names_file = message.kind == Kind::Body && !message.is_event;
+        let is_of_file = (names_file
+            || message.may_be_late
+            || message.carrier.is_some()
+            || around.opened.inner > 0)
+            && message.whole.is_none()
+            && !of_records;
         let Source { form, record, .. } = &self.sources[around.source];
         if record.is_none() {
             return is_of_file
@@ -107,7 +143,7 @@ impl<'t> InputReader<'_, '_, 't> {
         open.is_some_and(|open| is_of_file || has_heads || open.tail.is_trace())
     }
 
-    /// Whether an object is printed within the message of the open record.
+    /// Whether an object looks as if it is printed within the message of the open record.
     pub(super) fn is_dumped(
         &mut self,
         around: &Around<'_>,
@@ -160,6 +196,8 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         let first = &input.text[record.lines.first.inner..record.lines.first.end];
         let record_time = record.entry.time;
+
+        // A line format of the settings decides alone.
         let first_line = format.and_then(|format| format.first_line.as_ref());
         if first_line.is_some_and(|first_line| !first_line.is_match(text)) {
             return Ok(Decision::Join(text));
@@ -167,15 +205,27 @@ impl<'t> InputReader<'_, '_, 't> {
         if first_line.is_some() || !is_within(open.time, around.entry.time, TRACE_GAP_MAX_NS) {
             return self.texts(source, format).parse(text).map(Decision::Begin);
         }
+
+        // A line that repeats the head or the id of the record joins without them.
         if let Some(part) = join::detail_of(first, text) {
             return Ok(Decision::Join(part));
         }
         let head = open.names_end.and_then(|bytes| first.get(..bytes));
         let message = head.and_then(|head| text.strip_prefix(head));
         if let Some(part) = message.and_then(|message| open.repeated.next(open.tail, message)) {
-            self.open(source).into_iter().for_each(|record| record.open = Some(open));
+            if let Some(record) = self.open(source) {
+                record.open = Some(open);
+            }
             return Ok(Decision::Join(part));
         }
+        if let Some(tagged) = Tagged::of(text)
+            && tagged.continues(open.tail)
+            && first.contains(tagged.id)
+        {
+            return Ok(Decision::Join(tagged.text));
+        }
+
+        // A frame needs no parsing. Any other line may be a record of its own.
         if join::is_indented(text) && join::is_of_stack(text) {
             return Ok(Decision::Join(text));
         }
@@ -187,7 +237,8 @@ impl<'t> InputReader<'_, '_, 't> {
         {
             return Ok(Decision::Begin(Parsed::Message(head)));
         }
-        let is_part = self.is_part(around, text, &parsed, format);
+        let is_part = self.may_follow(around, text, open.tail, open.time)
+            && self.is_part(around, text, &parsed, format);
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
     }
 
@@ -210,16 +261,13 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         let head = if let Parsed::Message(head) = parsed { Some(head) } else { None };
         let has_level = head.is_some_and(|head| head.level.is_some());
+
         // Below a record without an envelope, the time of one is the line's own.
         let has_own_time = entry.time.is_some() && open.time.is_none();
-        let is_event = self.input.message(around.lines.first.number).is_event;
         if has_own_time || self.is_id_header(text) {
             return false;
         }
-        // The events of an SDK are complete, unless they show that they are the lines of a file.
-        if is_event && !has_heads && !open.tail.is_trace() && !open.tail.takes(text) {
-            return false;
-        }
+
         if join::is_indented(text) {
             // sudo pads the name of its user, and each of its lines is of another process.
             let is_current = !self.times.is_of_earlier_version;
@@ -231,6 +279,8 @@ impl<'t> InputReader<'_, '_, 't> {
                 && (is_current && open.names_end.is_some() && !open.tail.is_indented()
                     || join::continues(open.tail, text));
         }
+
+        // The syntax of a stack trace counts more than a level, and less than a time.
         if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, record_time)) {
             return false;
         }
@@ -239,12 +289,9 @@ impl<'t> InputReader<'_, '_, 't> {
         {
             return true;
         }
-        // A collector reads the lines of a file when it has time.
-        let is_stamped = entry.grounds.time > Evidence::Default;
-        has_heads
-            && (!opened.of_records || is_of_logger)
-            && (!is_stamped || is_within(open.time, entry.time, MESSAGE_GAP_MAX_NS))
-            && self.takes_plain(*source, text, head)
+
+        // Where records have heads, a line without one is a part of a message.
+        has_heads && (!opened.of_records || is_of_logger) && self.takes_plain(*source, text, head)
     }
 
     /// Whether the time at the start of a line is what the open record speaks about, as in the rows
@@ -260,7 +307,8 @@ impl<'t> InputReader<'_, '_, 't> {
     /// unless it goes on from the time of the record before it.
     fn head_of_other_logger<'x>(&self, text: &'x str, last: Option<UnixNanos>) -> Option<Head<'x>> {
         const HOUR_NS: u64 = 3_600_000_000_000;
-        let (last, (_, rest)) = (last?, text.split_once(' ')?);
+        let last = last?;
+        let (_, rest) = text.split_once(' ')?;
         self.times.end_of_time(rest).filter(|_| !join::is_indented(text))?;
         let head = head::guess(text, self.times);
         let time = self.times.leading(head.time.filter(|text| has_year(text))?)?.time;
@@ -313,7 +361,9 @@ impl<'t> InputReader<'_, '_, 't> {
         if found.named().any(|id| !start.contains(&*id)) {
             return false;
         }
-        record.open.iter_mut().for_each(|open| open.plain_lines_left -= 1);
+        if let Some(open) = &mut record.open {
+            open.plain_lines_left -= 1;
+        }
         true
     }
 
@@ -337,11 +387,6 @@ fn has_no_other_level(around: &Around<'_>, severity: u8) -> bool {
 /// Reading a time without a year moves the place of those that follow, so no trial reads one.
 fn has_year(time: &str) -> bool {
     lacks_year(time) == Some(false)
-}
-
-/// Whether two lines reached their envelopes within this time, as far as that is known.
-fn is_within(last: Option<UnixNanos>, next: Option<UnixNanos>, gap_max_ns: u64) -> bool {
-    last.zip(next).is_none_or(|(last, next)| last.0.abs_diff(next.0) <= gap_max_ns)
 }
 
 /// Whether the blanks before a line are the padding of a logger's first column.

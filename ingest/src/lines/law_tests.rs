@@ -1,5 +1,5 @@
 //! Holds two laws for all sample logs and for generated lines: each line can be had back, and a
-//! file gives the same records by every way in.
+//! file gives the same records by every way in. Each message has its keys in another order.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -116,8 +116,8 @@ impl Reading {
 struct File {
     text: String,
     logs: Vec<Log>,
-    /// When each line was written.
-    times: HashMap<String, UnixNanos>,
+    /// The first line of each record, and when it was written.
+    times: Vec<(String, UnixNanos)>,
     /// Whether it is what an application wrote, and not what a runtime or a shipper made of that.
     is_of_application: bool,
     /// Whether it is a table.
@@ -132,7 +132,7 @@ impl File {
         let posted = request(bytes);
         let outcome = decoder.decode(&posted).unwrap();
         let logs = logs_of(&outcome);
-        let mut times = HashMap::new();
+        let mut times = Vec::new();
         for (log, lines) in logs.iter().zip(&outcome.lines) {
             times.extend(lines.lines().next().map(|first| (first.to_owned(), log.common.time)));
         }
@@ -151,10 +151,14 @@ impl File {
 
     fn sent<'s>(&'s self, source: &'s str, way: &Way) -> Vec<Sent<'s>> {
         let mut written = self.logs[0].common.time;
+        let mut times = self.times.iter().peekable();
         let sent = |(number, text): (usize, &'s str)| {
-            written = self.times.get(&*without_colours(text)).copied().unwrap_or(written);
+            if let Some((_, time)) = times.next_if(|(first, _)| *first == without_colours(text)) {
+                written = *time;
+            }
             let read = UnixNanos(ARRIVAL.0 - 500_000_000 + 1_000 * number as u64);
-            Sent { source, number, text, stamp: if way.is_live { written } else { read } }
+            let stamp = if way.is_live { written } else { read };
+            Sent { source, number, text, stamp, order: (31 * number + text.len()) as u64 }
         };
         self.text.lines().enumerate().map(sent).collect()
     }
@@ -196,7 +200,10 @@ impl File {
 type WayFilter = fn(&Way) -> bool;
 
 /// The public files that some ways read otherwise, with the reason.
-const EXCEPTIONS: [(&str, WayFilter); 2] = [
+const EXCEPTIONS: [(&str, WayFilter); 4] = [
+    // A line without a time gets the whole second of its envelope.
+    ("logfile_mixed_json2.json", |way| way.name == "Docker's fluentd driver"),
+    ("logfile_invalid_json2.json", |way| way.name == "Docker's fluentd driver"),
     // A clock behind a number is too weak to overrule the time of a protocol.
     ("logfile_strace_log.2", |way| !way.is_live),
     // A message of syslog is complete, unless the heads of its source have a level.
@@ -243,7 +250,7 @@ fn each_public_log_comes_back_and_gives_the_same_records_by_every_way_in() {
 
 #[test]
 fn each_format_of_logs_has_a_way() {
-    let line = [Sent { source: "a", number: 0, text: "paid", stamp: ARRIVAL }];
+    let line = [Sent { source: "a", number: 0, text: "paid", stamp: ARRIVAL, order: 0 }];
     let mut tried = Vec::from_iter(WAYS.iter().map(|way| way.request(&line).format));
     // It has one document of a bulk request.
     tried.push(BodyFormat::ElasticsearchDocument);
@@ -275,7 +282,7 @@ fn any_file(word: &'static str) -> impl Strategy<Value = String> {
 }
 
 /// Decodes a request as a server does on arrival. Returns its logs, which replay must find too.
-fn accept(decoder: &Decoder, mut request: RawRequest) -> Vec<Log> {
+pub(super) fn accept(decoder: &Decoder, mut request: RawRequest) -> Vec<Log> {
     decoder.note_arrival(&mut request);
     let outcome = decoder.decode(&request).unwrap();
     note_result(&mut request, &outcome.continued);
@@ -302,15 +309,29 @@ proptest! {
         texts in (any_file("a"), any_file("b")),
         way in 0..WAYS.len(),
         turns in prop::collection::vec(any::<bool>(), 50),
-        lines_max in 1..7_usize,
+        cuts in prop::collection::vec(prop::bool::weighted(0.3), 50),
+        orders in prop::collection::vec(any::<u64>(), 50),
+        next_second_from in prop::option::of(0..20_usize),
     ) {
         let way = &WAYS[way];
         let files = [File::read(texts.0.as_bytes()), File::read(texts.1.as_bytes())];
         let mut sources = [files[0].sent("a", way), files[1].sent("b", way)].map(Vec::into_iter);
         let mut all = Vec::from_iter(turns.iter().filter_map(|it| sources[usize::from(*it)].next()));
         all.extend(sources.into_iter().flatten());
+
+        // With stamps in whole seconds, the next second may begin within a record.
+        for (line, order) in all.iter_mut().zip(orders) {
+            line.order = order;
+            if let Some(first) = next_second_from {
+                let second = line.stamp.0 / 1_000_000_000 + u64::from(line.number >= first);
+                line.stamp = UnixNanos(second * 1_000_000_000);
+            }
+        }
+        let mut cuts = cuts.into_iter();
+        let batches = all.split_inclusive(|_| cuts.next().unwrap_or_default());
+
         let decoder = Decoder::new(IngestSettings::default());
-        let found = all.chunks(lines_max).flat_map(|lines| accept(&decoder, way.request(lines)));
+        let found = batches.flat_map(|lines| accept(&decoder, way.request(lines)));
         let mut lines: HashMap<String, Vec<String>> = HashMap::new();
         for log in found {
             let known = lines.entry(log.common.request_ids.concat()).or_default();

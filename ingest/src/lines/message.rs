@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use super::entry::{Entry, Weight, is_record, stated_level, stated_service, stated_time};
-use super::evidence::Evidence;
+use super::evidence::{Evidence, agrees};
 use super::fields::{Field, FieldValue};
 use super::head::Head;
 use super::json::{Object, object};
@@ -144,8 +144,11 @@ impl<'t> Entry<'t> {
         let time =
             head.time.and_then(|text| times.leading_behind(&line[..line.len() - text.len()], text));
         let time = time.map(|leading| leading.time);
-        let has_time =
-            time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
+
+        // A stated time wins, but the same moment in the line is still a part of its head.
+        let stated = self.time.filter(|_| self.grounds.time == Evidence::Stated);
+        let has_time = stated.zip(time).is_some_and(|(stated, time)| agrees(stated, time))
+            || time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
         let Some(level) = head.level else {
             // A time that is not the record's is the first word of its message.
             if has_time {

@@ -4,6 +4,8 @@
 //! time without a zone, and what the protocol calls [`Evidence::Stated`].
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::rc::Rc;
 
 use needle_storage::model::UnixNanos;
@@ -17,6 +19,7 @@ use super::kind::Kind;
 use super::pod_names::PodNames;
 use super::rows::Origin;
 use super::sent_log::SentLog;
+use super::unordered::hash_field;
 use crate::severity::Scale;
 
 /// A longer name is no service. Each record has a copy of it.
@@ -139,13 +142,14 @@ impl<'t> Message<'t> {
 
     /// Whether a record loses no field but a position if it takes the line of `next`.
     pub(super) fn covers(&self, next: &Message<'_>) -> bool {
-        /// More fields are only compared in order.
-        const SEARCHED_MAX: usize = 64;
         let own = &self.entry.fields;
+
+        // Only a sender that changes the order of its keys pays for the hashes.
+        let hashes = LazyCell::new(|| own.iter().map(hash_field).collect::<HashSet<_>>());
         let has = |(at, field): (usize, &Field<'_>)| {
             own.get(at) == Some(field)
                 || carrier::is_position(&field.key)
-                || own.len() <= SEARCHED_MAX && own.contains(field)
+                || hashes.contains(&hash_field(field))
         };
         next.entry.fields.iter().enumerate().all(has)
             && self.otlp.iter().zip(&next.otlp).all(|(own, next)| own.covers(next))

@@ -28,6 +28,7 @@ mod evidence;
 mod fields;
 mod folding;
 mod forms;
+mod gaps;
 mod groups;
 mod head;
 mod identity;
@@ -47,6 +48,7 @@ mod opening;
 mod options;
 mod otlp;
 mod otlp_complete;
+mod outcome;
 mod pairs;
 mod parts;
 mod piece;
@@ -55,12 +57,15 @@ mod pushing;
 mod reader;
 mod records;
 mod request;
+mod review;
 pub(crate) mod rows;
+mod ruby;
 mod sent_log;
 mod settled;
 mod splitter;
 mod starts;
 mod text;
+mod unordered;
 mod usual_keys;
 mod votes;
 
@@ -81,6 +86,8 @@ pub(crate) use request::decode;
 #[cfg(test)]
 mod evidence_tests;
 #[cfg(test)]
+mod joining_tests;
+#[cfg(test)]
 mod law_tests;
 #[cfg(test)]
 mod line_tests;
@@ -88,5 +95,7 @@ mod line_tests;
 mod logger_tests;
 #[cfg(test)]
 mod property_tests;
+#[cfg(test)]
+mod replay_tests;
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 use needle_storage::model::UnixNanos;
 
+use super::gaps::is_within;
 use super::head;
 use crate::timestamps::TimestampParser;
 
@@ -16,13 +17,11 @@ pub(super) fn goes_on(
     text: &str,
     times: &TimestampParser<'_>,
 ) -> bool {
-    let is_late =
-        last.zip(time).is_some_and(|(last, time)| last.0.abs_diff(time.0) > PART_GAP_MAX_NS);
     let is_object =
         || text.starts_with("{\"") && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
     let has_head = || {
         let head = head::guess(text, times);
         head.is_complete() && head.time.is_some_and(|time| text.len() - time.len() <= 1)
     };
-    !is_late && !is_object() && !has_head()
+    is_within(last, time, PART_GAP_MAX_NS) && !is_object() && !has_head()
 }

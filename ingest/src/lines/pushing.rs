@@ -89,8 +89,7 @@ impl LineReader<'_> {
     pub(super) fn gather(&mut self, mut message: Message<'_>, line: &str) {
         message.origin = self.rows.origin().clone();
         let service = message.entry.service.as_deref().unwrap_or_default();
-        let key = Inputs::key(message.origin.key, std::iter::once(service));
-        let key = Inputs::key(key, carrier::source_names(&message.entry.fields));
+        let key = Inputs::key((message.origin.source_key(), service), &message.entry.fields);
         let key = (!self.is_of_earlier_version()).then_some(key);
         self.inputs.push(key, message.into_owned(), line, &self.times);
     }

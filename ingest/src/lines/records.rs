@@ -12,6 +12,7 @@ use super::entry::Entry;
 use super::evidence::Evidence;
 use super::fields::{Field, have_conflict, rename_conflicts};
 use super::input::{Framing, Input};
+use super::join::Tagged;
 use super::kind::Kind;
 use super::messages::Message;
 use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
@@ -76,6 +77,7 @@ impl<'t> Record<'t> {
 
     /// Makes it a continuation, whose first line has this text.
     pub(super) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>) {
+        let text = Tagged::of(&text).map(|tagged| tagged.text.to_owned()).map_or(text, Cow::Owned);
         let tail = earlier.end.tail.after(&text);
         self.open =
             self.open.map(|open| OpenEnd { tail, plain_lines_left: PLAIN_LINES_MAX, ..open });
@@ -321,7 +323,7 @@ impl LineReader<'_> {
             severity_number: level.map_or(0, |level| level.severity.0.into()),
             severity_text: level.map_or("", |level| level.text()),
             body: record.entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
-            bytes: record.bytes,
+            bytes: if self.has_size_limit() { record.bytes } else { 0 },
             read: Some(ReadLog {
                 message: record.entry.text().unwrap_or_default(),
                 searched: &searched,

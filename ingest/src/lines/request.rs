@@ -22,7 +22,8 @@ impl LineReader<'_> {
             input_reader::read(&mut self, &input, 0)?;
         }
         let result = self.rows.finish(&self.budget, self.previewed.unwrap_or_default());
-        Ok(DecodeResult { continued: self.continued, ..result })
+        let boundaries = self.review.map(|review| review.boundaries).unwrap_or_default();
+        Ok(DecodeResult { continued: self.continued, boundaries, ..result })
     }
 }
 

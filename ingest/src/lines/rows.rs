@@ -21,6 +21,7 @@ use super::identity::RequestIdentity;
 use super::join::{exception_type, is_of_stack};
 use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
+use super::unordered::hash_json;
 use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
@@ -152,10 +153,17 @@ pub(super) struct Origin {
     scope: String,
     /// The hash of both.
     pub(super) key: u64,
+    source_key: OnceCell<u64>,
     pod: OnceCell<Option<PodNames<'static>>>,
 }
 
 impl Origin {
+    /// Hashes the resource and the scope without regard to the order of their keys.
+    pub(super) fn source_key(&self) -> u64 {
+        let hash = || SOURCE_HASHER.hash_one([&*self.resource.json, &self.scope].map(hash_json));
+        *self.source_key.get_or_init(hash)
+    }
+
     /// The namespace and the pod that the resource names.
     pub(super) fn pod(&self) -> Option<&PodNames<'static>> {
         self.pod.get_or_init(|| PodNames::of_resource(&self.resource.json)).as_ref()
@@ -168,8 +176,8 @@ pub(crate) struct LogAppender<'d> {
     decoder: &'d Decoder,
     arrival: UnixNanos,
     retention: Cow<'d, Retention>,
-    /// Whether the longest retention of all names of a log counts. A request from the write-ahead
-    /// log goes by the service alone, as it did in 0.2.0.
+    /// Whether the longest retention of all names of a log counts. A request of an older
+    /// reader goes by the service alone, as it did in 0.2.0.
     uses_all_names: bool,
     default_service: Option<&'d str>,
     origin: Rc<Origin>,
@@ -202,7 +210,7 @@ impl<'d> LogAppender<'d> {
             decoder,
             arrival: request.arrival,
             retention: crate::notes::retention_of(request, &decoder.settings.retention),
-            uses_all_names: !crate::notes::is_replayed(request),
+            uses_all_names: !crate::notes::is_of_older_reader(request),
             default_service: request.service.as_deref(),
             origin: Rc::default(),
             named_resources: HashMap::default(),
@@ -233,7 +241,7 @@ impl<'d> LogAppender<'d> {
     fn set_origin(&mut self, resource: Rc<Resource>, service: Option<String>, scope: &str) {
         let key = SOURCE_HASHER.hash_one((&resource.json, scope));
         let origin =
-            Origin { resource, service, scope: scope.to_owned(), key, pod: OnceCell::new() };
+            Origin { resource, service, scope: scope.to_owned(), key, ..Origin::default() };
         self.use_origin(&Rc::new(origin), &[]);
     }
 
@@ -450,6 +458,7 @@ impl<'d> LogAppender<'d> {
             table_rows: self.table_rows,
             derived_texts: self.derived_texts,
             continued: Vec::new(),
+            boundaries: Vec::new(),
         }
     }
 }
@@ -556,6 +565,7 @@ impl<'d> SpanAppender<'d> {
             table_rows: TableRows::default(),
             derived_texts: DerivedTexts::default(),
             continued: Vec::new(),
+            boundaries: Vec::new(),
         }
     }
 }

@@ -44,6 +44,8 @@ pub(super) struct Splitter<'t> {
     is_late: bool,
     /// Whether a document with a list of records is as many pieces.
     pub(super) splits_lists: bool,
+    /// Whether lines may be the header and the rows of a table.
+    pub(super) finds_tables: bool,
     /// Where the next piece begins.
     at: usize,
     /// The number of the line that was read last, and where its break stands.
@@ -84,6 +86,7 @@ impl<'t> Splitter<'t> {
             format,
             is_late,
             splits_lists: true,
+            finds_tables: true,
             at: 0,
             number: 0,
             feed: 0,
@@ -432,7 +435,7 @@ impl<'t> Splitter<'t> {
     fn row(&mut self, line: Line, text: &'t str) -> bool {
         let message = self.input.message(line.number);
         let is_of_file = !message.is_event && message.kind != Kind::Syslog && !text.contains('\n');
-        let has_tables = self.is_body() || !self.times.is_of_earlier_version;
+        let has_tables = self.finds_tables && (self.is_body() || !self.times.is_of_earlier_version);
         if !is_of_file || !has_tables || self.format.is_some_and(CompiledFormat::describes_lines) {
             return false;
         }

@@ -9,7 +9,7 @@ use needle_storage::model::UnixNanos;
 
 use super::envelope::{self, CRI, Sign};
 use super::head;
-use super::join::{self, Tail};
+use super::join::{self, Stage, Tagged, Tail};
 use super::open_end::PLAIN_LINES_MAX;
 use crate::timestamps::TimestampParser;
 
@@ -101,7 +101,10 @@ impl RecordStarts {
                 || is_long
                 || !join::may_be_of_trace(self.tail, &text[head.names_end..]);
         }
-        if join::continues(self.tail, text) {
+        let is_of_trace =
+            |tagged: Tagged<'_>| tagged.continues(Tail { stage: Stage::Thrown, ..self.tail });
+        if join::continues(self.tail, text) || !is_long && Tagged::of(text).is_some_and(is_of_trace)
+        {
             return false;
         }
         let has_pairs = text.split(' ').next().is_some_and(|word| word.contains('='));

@@ -153,7 +153,9 @@ impl TextReader<'_> {
                 }
             }
             Parsed::Message(head) => {
+                let message = &text[head.end..];
                 entry.take_message(text, head, self.form, self.times, self.budget)?;
+                entry.take_outcome(message);
                 if join::is_rust_panic(text) {
                     entry.offer_level(Level::of(Severity::FATAL), Evidence::Guess);
                 }
