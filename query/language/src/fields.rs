@@ -300,7 +300,7 @@ fn stored_in(name: &str, places: Vec<Field>) -> StoredField {
     };
     let values = match target(name) {
         Target::Id(_) => TableColumn::Id(places),
-        _ => TableColumn::Text(Facet::First(places)),
+        _ => TableColumn::Text(facet_of(places)),
     };
     StoredField { name: name.to_owned(), values, numbers }
 }
@@ -317,8 +317,19 @@ pub fn facet(name: &str) -> Result<Facet, String> {
             "`{name}` has a different value on nearly every record: count by a field with fewer \
              values, such as service or level"
         )),
-        _ => Ok(Facet::First(places)),
+        _ => Ok(facet_of(places)),
     }
+}
+
+/// The first value in some places. That of `path` ends before its query.
+fn facet_of(places: Vec<Field>) -> Facet {
+    let read = |place| if is_path(&place) { Field::Path(Box::new(place)) } else { place };
+    Facet::First(places.into_iter().map(read).collect())
+}
+
+/// Whether a field is the place of the name `path`.
+pub(super) fn is_path(field: &Field) -> bool {
+    matches!(field, Field::Anywhere(keys) if keys[0].eq_ignore_ascii_case("path"))
 }
 
 /// Whether a name of an id is also a common name of other values, as in `request:"GET /cart"`.

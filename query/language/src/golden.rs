@@ -58,6 +58,7 @@ fn place(field: &Field) -> String {
 fn field_test(test: &FieldTest) -> String {
     match test {
         FieldTest::Exists => "present".to_owned(),
+        FieldTest::OfPath(test) => format!("{} with any query", field_test(test)),
         FieldTest::Compare(comparison, literal) => {
             format!("{} {}", sign(*comparison), value(literal))
         }

@@ -36,6 +36,8 @@ mod zone;
 #[cfg(test)]
 mod golden;
 #[cfg(test)]
+mod path_tests;
+#[cfg(test)]
 mod semantics_tests;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,8 @@ impl Query {
     /// Parses the filter of a reader.
     pub fn parse_reader_filter(text: &str) -> Result<RecordFilter, String> {
         let searched = Query::parse_filter(text)?;
-        Ok(RecordFilter::new(searched.text(), by_origin(searched.predicate(), false)))
+        let predicate = of_whole_values(searched.predicate());
+        Ok(RecordFilter::new(searched.text(), by_origin(&predicate, false)))
     }
 
     /// The same query, with its condition read as a filter is.
@@ -81,6 +82,20 @@ fn add_unknown_names(predicate: &Predicate, names: &mut Vec<String>) {
             names.push(keys[0].clone());
         }
         _ => {}
+    }
+}
+
+/// Makes the tests of `path` compare its query too. A query may have secrets, and an upgrade must
+/// not change who reads them.
+fn of_whole_values(predicate: &Predicate) -> Predicate {
+    match predicate {
+        Predicate::And(all) => Predicate::And(all.iter().map(of_whole_values).collect()),
+        Predicate::Or(any) => Predicate::Or(any.iter().map(of_whole_values).collect()),
+        Predicate::Not(inner) => Predicate::Not(Box::new(of_whole_values(inner))),
+        Predicate::Field { field, test } => {
+            Predicate::Field { field: field.clone(), test: test.of_whole().clone() }
+        }
+        other => other.clone(),
     }
 }
 

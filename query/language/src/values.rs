@@ -92,6 +92,7 @@ pub(super) fn field_predicate(
     }
     let wanted = match class_of_status(field, operand)? {
         Some(class) => class,
+        None if fields::is_path(field) => on_field(of_path(field_test(field, operand)?)),
         None => in_both_spellings(on_field(field_test(field, operand)?)),
     };
     Ok(match operand.operator {
@@ -100,6 +101,17 @@ pub(super) fn field_predicate(
         }
         _ => wanted,
     })
+}
+
+/// Lets a test of `path` also pass if a query follows what it matches.
+fn of_path(test: FieldTest) -> FieldTest {
+    match &test {
+        FieldTest::Compare(Comparison::Equal, literal) if literal.text.contains('?') => test,
+        FieldTest::Compare(Comparison::Equal, _) | FieldTest::Wildcard(_) | FieldTest::Regex(_) => {
+            FieldTest::OfPath(Box::new(test))
+        }
+        _ => test,
+    }
 }
 
 /// The attribute that keeps a level or a time which ingest could not store as it was written:

@@ -127,6 +127,7 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         | Field::Service
         | Field::Duration
         | Field::Derived(_)
+        | Field::Path(_)
         | Field::Signal
         | Field::Id(..) => true,
     };

@@ -57,6 +57,15 @@ pub const PATH: Convention = Convention::of(
         "url",
     ],
 );
+
+/// Returns a value of [`PATH`] up to its `?`. The JSON of a list or an object stays whole.
+pub fn without_query(text: &str) -> &str {
+    match text.split_once('?') {
+        Some((path, _)) if !path.starts_with(['[', '{']) => path,
+        _ => text,
+    }
+}
+
 /// The template of a path.
 pub const ROUTE: Convention = Convention::of(&["http.route"], &[]);
 /// The template of the path of a request that a span serves or sends.

@@ -45,6 +45,9 @@ pub(super) struct IndexCoverage {
     /// Whether the index knows the pages of each key.
     #[serde(default)]
     pub(super) keys: bool,
+    /// Whether the index has the path of a request also without its query.
+    #[serde(default)]
+    pub(super) paths: bool,
     /// Every resource in the shard, as typed JSON; none if there are too many to list. They are
     /// very similar, and plain they took a quarter of the footer region.
     #[serde(serialize_with = "packed", deserialize_with = "unpacked")]
@@ -90,6 +93,7 @@ impl IndexCoverageBuilder {
             long_numbers: true,
             beside_bodies: true,
             keys: false,
+            paths: true,
             resources: all.then(|| self.resources.into_iter().collect()),
         }
     }

@@ -165,6 +165,9 @@ pub(super) fn field_holds(
         Field::Id(kind, key) => {
             text_field_holds(test, id_of(*kind, key.as_deref(), view, row).as_deref())
         }
+        Field::Path(field) => {
+            field_holds(field, &FieldTest::OfPath(test.clone().into()), view, row)
+        }
         Field::OfPlainLog(field) => is_plain_log(view, row) && field_holds(field, test, view, row),
     }
 }

@@ -12,6 +12,7 @@ use super::evaluate::is_plain_log;
 use super::id_values::id_of;
 use super::within::WithinReader;
 use super::{DurationReader, Field, IdKind};
+use crate::conventions::without_query;
 use crate::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordsView, Severity, Signal,
     SpanKind, StatusCode, Value, ValueKind, Within, column,
@@ -68,6 +69,7 @@ enum FacetColumn<'v, 'a> {
     Derived(DerivedReader<'v, 'a>),
     Id(&'v RecordsView<'a>, IdKind, Option<&'v str>),
     OfPlainLogs(&'v RecordsView<'a>, Box<FacetColumn<'v, 'a>>),
+    Path(Box<FacetColumn<'v, 'a>>),
 }
 
 /// What a column has in a row.
@@ -79,6 +81,14 @@ enum Found<'a> {
 impl<'a> Found<'a> {
     fn of(value: ColumnValue<'a>) -> Found<'a> {
         if value.is_null() { Found::Null } else { Found::Text(value.text()) }
+    }
+
+    fn without_query(self) -> Found<'a> {
+        match self {
+            Found::Null => Found::Null,
+            Found::Text(Cow::Borrowed(text)) => Found::Text(without_query(text).into()),
+            Found::Text(text) => Found::Text(without_query(&text).to_owned().into()),
+        }
     }
 
     fn of_owned(value: &Value) -> Found<'a> {
@@ -319,6 +329,11 @@ fn add_places<'v, 'a>(
             places.push(FacetColumn::Id(view, *kind, key));
         }
         Field::OfPlainLog(field) => add_of_plain_logs(field, view, places),
+        Field::Path(field) => {
+            let mut whole = Vec::new();
+            add_places(field, view, &mut whole);
+            places.extend(whole.into_iter().map(Box::new).map(FacetColumn::Path));
+        }
         Field::Status => places.extend(named(column::STATUS_CODE, |code| StatusCode(code).name())),
         Field::StatusMessage => places.extend(plain(column::STATUS_MESSAGE)),
         Field::SpanKind => places.extend(named(column::KIND, |kind| SpanKind(kind).name())),
@@ -395,6 +410,7 @@ impl FacetColumn<'_, '_> {
         match self {
             FacetColumn::Plain(texts) => texts.nulls(),
             FacetColumn::Attribute(column) => column.nulls(),
+            FacetColumn::Path(whole) => whole.nulls(),
             _ => self.dictionary()?.keys.nulls(),
         }
     }
@@ -405,6 +421,7 @@ impl FacetColumn<'_, '_> {
         let small = |number| small_number(ColumnValue::Int(number));
         match (self, self.dictionary()) {
             (_, Some(texts)) => codes.add(rows, |row| texts.code(row)),
+            (FacetColumn::Path(whole), _) => whole.count_codes(rows, codes),
             (FacetColumn::Level(_, numbers), _) => codes.add(rows, |row| level_code(numbers[row])),
             (FacetColumn::Enum(numbers, _), _) => codes.add(rows, |row| small(numbers[row].into())),
             (
@@ -431,6 +448,7 @@ impl FacetColumn<'_, '_> {
                 Some(texts) => texts.code(row),
                 None => small_number(column.get(row)?),
             },
+            FacetColumn::Path(whole) => whole.code(row),
             FacetColumn::Row(..)
             | FacetColumn::Plain(_)
             | FacetColumn::OtherAttributes(..)
@@ -464,6 +482,7 @@ impl FacetColumn<'_, '_> {
             FacetColumn::OfPlainLogs(view, own) => {
                 return own.value(row).filter(|_| is_plain_log(view, row));
             }
+            FacetColumn::Path(whole) => return whole.value(row).map(Found::without_query),
             FacetColumn::Attribute(column) => return column.get(row).map(Found::of),
             FacetColumn::OtherAttributes(view, key) => {
                 let found = view.other_attributes(row).find(|(name, _)| name == key);

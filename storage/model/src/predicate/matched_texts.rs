@@ -59,7 +59,7 @@ impl<'p> MatchedTexts<'p> {
             Predicate::Field { field: Field::Time | Field::Severity | Field::Duration, .. } => {
                 return;
             }
-            Predicate::Field { field, test } => match test {
+            Predicate::Field { field, test } => match test.of_whole() {
                 FieldTest::Text(test) => Some(test.clone()),
                 FieldTest::Regex(regex) => Some(TextTest::Regex(regex.clone())),
                 FieldTest::Compare(Comparison::Equal, literal) if *field == Field::Body => {
@@ -67,7 +67,9 @@ impl<'p> MatchedTexts<'p> {
                     words_lowercase(&literal.text, |word| words.push(word.to_owned()));
                     Some(TextTest::Phrase(words))
                 }
-                FieldTest::Compare(Comparison::Equal, _) | FieldTest::Wildcard(_) => None,
+                FieldTest::Compare(Comparison::Equal, _)
+                | FieldTest::Wildcard(_)
+                | FieldTest::OfPath(_) => None,
                 FieldTest::Compare(..) | FieldTest::Exists => return,
             },
             _ => return,

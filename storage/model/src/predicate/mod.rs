@@ -265,6 +265,10 @@ impl Predicate {
                 let is_absent = are_spans() || inner.simplify_for(fields).is_nothing();
                 if is_absent { Predicate::NOTHING } else { self.clone() }
             }
+            Predicate::Field { field: Field::Path(field), test: FieldTest::Exists } => {
+                let whole = Predicate::Field { field: (**field).clone(), test: FieldTest::Exists };
+                whole.simplify_for(fields)
+            }
             Predicate::Field { field: Field::Within(within, keys), test }
                 if !fields.may_hold_within(*within, keys, matches!(test, FieldTest::Exists)) =>
             {
@@ -446,6 +450,9 @@ pub enum Field {
     /// A field of the logs without [`Predicate::HasResource`]: those that were sent as JSON or as
     /// text.
     OfPlainLog(Box<Field>),
+    /// The value of [`Field::Anywhere`] [without its query](crate::conventions::without_query).
+    /// Conditions use [`FieldTest::OfPath`], which indexes narrow.
+    Path(Box<Field>),
 }
 
 impl Field {
@@ -511,9 +518,19 @@ pub enum FieldTest {
     Regex(#[serde(with = "wire::pattern")] Regex),
     /// Tested by words.
     Text(TextTest),
+    /// The value passes as a whole, or [without its query](crate::conventions::without_query).
+    OfPath(Box<FieldTest>),
 }
 
 impl FieldTest {
+    /// The same test for whole values only.
+    pub fn of_whole(&self) -> &FieldTest {
+        match self {
+            FieldTest::OfPath(test) => test,
+            other => other,
+        }
+    }
+
     /// Whether no number passes it.
     fn needs_text(&self) -> bool {
         matches!(self, FieldTest::Compare(_, literal) if literal.number.is_none())

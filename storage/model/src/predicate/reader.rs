@@ -45,9 +45,14 @@ impl<'v, 'a> FieldReader<'v, 'a> {
         of_value: impl Fn(&ColumnValue<'_>) -> Option<T>,
     ) -> Option<T> {
         let fields = self.fields;
-        let of_value =
-            |value: &ColumnValue<'_>| if value.is_null() { None } else { of_value(value) };
         for (number, field) in fields.iter().enumerate() {
+            let is_path = matches!(field, Field::Path(_));
+            let of_value = |value: &ColumnValue<'_>| match value {
+                _ if value.is_null() => None,
+                _ if is_path => of_value(&value.before_query().unwrap_or(*value)),
+                _ => of_value(value),
+            };
+            let field = whole(field);
             if let Field::Id(kind, key) = field
                 && let Some(id) = id_of(*kind, key.as_deref(), self.view, row)
             {
@@ -94,6 +99,7 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             | Field::Message
             | Field::Resource(_)
             | Field::Within(..)
+            | Field::Path(_)
             | Field::Id(..)
             | Field::Derived(_) => None,
             Field::Signal => text(Some(view.signal.of_record())),
@@ -119,7 +125,7 @@ impl<'v, 'a> FieldReader<'v, 'a> {
         let code = resources.code(row)?;
         let parsed = self.resources.entry(code).or_insert_with(|| {
             let json = resources.values().value(code);
-            let mut all_keys = self.fields.iter().filter_map(Field::keys).flatten();
+            let mut all_keys = self.fields.iter().map(whole).filter_map(Field::keys).flatten();
             // Most resources can be skipped without parsing them.
             let may_have_key = all_keys.any(|key| !is_plain(key) || json.contains(key.as_str()));
             may_have_key.then(|| Value::from_json(json).ok()).flatten()
@@ -128,11 +134,16 @@ impl<'v, 'a> FieldReader<'v, 'a> {
     }
 }
 
+/// The field that has the whole value of a field.
+fn whole(field: &Field) -> &Field {
+    if let Field::Path(whole) = field { whole } else { field }
+}
+
 fn readers_within<'v, 'a>(
     field: &'v Field,
     view: &'v RecordsView<'a>,
 ) -> Vec<WithinReader<'v, 'a>> {
-    let (places, keys) = match field {
+    let (places, keys) = match whole(field) {
         Field::Within(within, keys) => (std::slice::from_ref(within), keys),
         Field::Anywhere(keys) => (&Within::ALL[..], keys),
         _ => return Vec::new(),

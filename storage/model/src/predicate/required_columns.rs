@@ -301,6 +301,7 @@ impl RequiredColumns {
                 self.add_predicate(&Predicate::HasId(*kind));
                 key.iter().for_each(|key| self.add_attributes(std::slice::from_ref(key)));
             }
+            Field::Path(field) => self.add_field(field),
             Field::OfPlainLog(field) => {
                 self.add_predicate(&Predicate::HasResource);
                 self.add_field(field);

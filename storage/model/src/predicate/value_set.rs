@@ -14,6 +14,8 @@ pub(super) struct ValueSet<'t> {
     /// The tests for equality, by their texts and by their numbers.
     texts: HashSet<&'t str, ahash::RandomState>,
     numbers: HashMap<u64, Vec<&'t FieldTest>, ahash::RandomState>,
+    /// Those of the texts that a query may follow.
+    paths: HashSet<&'t str, ahash::RandomState>,
     others: Vec<&'t FieldTest>,
 }
 
@@ -21,9 +23,12 @@ impl<'t> ValueSet<'t> {
     pub(super) fn of(all: &'t [&'t FieldTest]) -> ValueSet<'t> {
         let mut set = ValueSet { all, ..ValueSet::default() };
         for test in all {
-            match test {
+            match test.of_whole() {
                 FieldTest::Compare(Comparison::Equal, literal) if all.len() > 1 => {
                     set.texts.insert(&literal.text);
+                    if matches!(test, FieldTest::OfPath(_)) {
+                        set.paths.insert(&literal.text);
+                    }
                     if let Some(number) = literal.number {
                         set.numbers.entry(key_of(number)).or_default().push(test);
                     }
@@ -38,7 +43,9 @@ impl<'t> ValueSet<'t> {
         let any = |tests: &[&FieldTest]| tests.iter().any(|test| value_holds(test, value));
         match value.kind() {
             _ if self.texts.is_empty() => any(self.all),
-            ValueKind::String => self.texts.contains(&*value.text()) || any(&self.others),
+            ValueKind::String => {
+                self.texts.contains(&*value.text()) || self.has_path(value) || any(&self.others)
+            }
             ValueKind::Int | ValueKind::Double => {
                 // Large integers that differ may be the same double, so the test decides.
                 let near = value.number().and_then(|number| self.numbers.get(&key_of(number)));
@@ -46,6 +53,11 @@ impl<'t> ValueSet<'t> {
             }
             _ => any(self.all),
         }
+    }
+
+    fn has_path(&self, value: ColumnValue<'_>) -> bool {
+        !self.paths.is_empty()
+            && value.before_query().is_some_and(|path| self.paths.contains(&*path.text()))
     }
 }
 

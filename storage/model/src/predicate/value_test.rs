@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use crate::conventions::without_query;
 use crate::predicate::literal::order_of_integers;
 use crate::predicate::{Comparison, FieldTest, Literal, TextTest};
 use crate::{ColumnValue, SplitText, Value, ValueKind, has_ascii_phrase, has_ascii_word};
@@ -51,6 +52,18 @@ pub(super) fn value_holds(test: &FieldTest, value: ColumnValue<'_>) -> bool {
         FieldTest::Wildcard(wildcard) => wildcard.matches(&value.text()) || in_array(value, test),
         FieldTest::Regex(regex) => regex.is_match(&value.text()),
         FieldTest::Text(text_test) => text_matches(text_test, &value.text()),
+        FieldTest::OfPath(test) => {
+            value_holds(test, value) || value.before_query().is_some_and(|it| value_holds(test, it))
+        }
+    }
+}
+
+impl<'a> ColumnValue<'a> {
+    /// Returns the path of a text that has a query.
+    pub fn before_query(self) -> Option<ColumnValue<'a>> {
+        let ColumnValue::Text(ValueKind::String, text) = self else { return None };
+        let path = without_query(text);
+        (path.len() < text.len()).then_some(ColumnValue::Text(ValueKind::String, path))
     }
 }
 

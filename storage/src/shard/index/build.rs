@@ -17,6 +17,7 @@ use tantivy::{IndexSettings, TantivyDocument};
 use super::body_words::is_exact;
 use super::words::WordsBuilder;
 use super::{META_FILE, schema, tokenizers, words_beside_bodies};
+use crate::model::conventions::{PATH, without_query};
 use crate::model::id_terms::for_each_linked_trace;
 use crate::model::{AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within};
 use crate::predicate::for_each_indexed_text;
@@ -106,7 +107,11 @@ impl IndexBuilder {
         if values == 0 || !self.cover.covers(column.key, kind) {
             return;
         }
+        let is_path = PATH.has(column.key);
         column.for_each_text(rows, |text| {
+            if is_path {
+                self.add_path(field, text, self.rows);
+            }
             if text.len() <= VALUE_BYTES_MAX {
                 self.pages.add(Fingerprint::of_value(field, text), self.rows);
             }
@@ -173,10 +178,21 @@ impl IndexBuilder {
         if self.lists_keys {
             self.add_key(key, field, row);
         }
+        if PATH.has(key) {
+            self.add_path(field, &value.text(), row);
+        }
         if self.cover.covers(key, value.kind()) {
             for_each_value(value, &mut |text| {
                 self.pages.add(Fingerprint::of_value(field, text), row);
             });
+        }
+    }
+
+    /// Adds the path of a value that has a query.
+    fn add_path(&mut self, field: FieldKey, text: &str, row: u32) {
+        let path = without_query(text);
+        if path.len() < text.len() && path.len() <= VALUE_BYTES_MAX {
+            self.pages.add(Fingerprint::of_value(field, path), row);
         }
     }
 

@@ -27,6 +27,7 @@ use super::outliers::{OUTLIERS_FILE, OutlierRows, OutlierSearch, OutliersLayout}
 use super::row_ranges::RowRanges;
 use super::summary::SUMMARY_FILE;
 use super::word_terms::{LONGER_NUMBERS, is_number, may_be_in_number, truncated};
+use crate::model::conventions::PATH;
 use crate::model::{
     IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
@@ -336,7 +337,7 @@ impl ShardIndex {
             let within = Field::Within(Within::Members, keys.clone());
             return Ok(own.or(self.narrow_field(&within, test, words)?));
         }
-        let literal = match test {
+        let literal = match self.indexed_test(field, test) {
             FieldTest::Compare(Comparison::Equal, literal)
                 if literal.text.len() <= VALUE_BYTES_MAX =>
             {
@@ -386,12 +387,19 @@ impl ShardIndex {
             | Field::Derived(_)
             | Field::Signal
             | Field::Id(..)
+            | Field::Path(_)
             | Field::OfPlainLog(_)
             | Field::AppLine
             | Field::LineForm
             | Field::SeverityText
             | Field::StatusMessage => Ok(Candidates::All),
         }
+    }
+
+    /// The test by which the index is searched. A path has the same entry with and without a query.
+    fn indexed_test<'t>(&self, field: &Field, test: &'t FieldTest) -> &'t FieldTest {
+        let is_path = field.keys().is_some_and(|keys| keys.iter().all(|key| PATH.has(key)));
+        if is_path && self.cover.paths { test.of_whole() } else { test }
     }
 
     /// Rows that may have a value in a field.

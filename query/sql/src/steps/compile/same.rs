@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use datafusion::logical_expr::Expr;
 use needle_storage::TableColumn;
 use needle_storage::model::{Scalar, TraceId};
-use needle_storage::predicate::{Comparison, Facet, Field, IdKind, IdTest, Predicate};
+use needle_storage::predicate::{
+    Comparison, Facet, Field, FieldTest, IdKind, IdTest, Literal, Predicate,
+};
 
 use super::aggregate::{CallContext, Measured};
 use super::plan::Plan;
@@ -136,6 +138,13 @@ fn having(field: &StoredField, keys: &BTreeSet<String>) -> Option<Predicate> {
     let test = |field: &Field, key: &String| match field {
         Field::Service | Field::Anywhere(_) | Field::Attribute(_) | Field::Resource(_) => {
             Some(Predicate::compare(field.clone(), Comparison::Equal, key))
+        }
+        Field::Path(whole) => {
+            let equal = FieldTest::Compare(Comparison::Equal, Literal::of(key));
+            Some(Predicate::Field {
+                field: (**whole).clone(),
+                test: FieldTest::OfPath(equal.into()),
+            })
         }
         _ => None,
     };

@@ -191,7 +191,7 @@ fn weight(condition: &Predicate) -> u8 {
         Predicate::All | Predicate::Signal(_) => 0,
         Predicate::Id(_) => 1,
         Predicate::Field { field, test } => {
-            let is_exact = matches!(test, FieldTest::Compare(Comparison::Equal, _));
+            let is_exact = matches!(test.of_whole(), FieldTest::Compare(Comparison::Equal, _));
             match field {
                 Field::Service
                 | Field::Name
@@ -218,6 +218,7 @@ fn weight(condition: &Predicate) -> u8 {
                 | Field::StatusMessage
                 | Field::Derived(_)
                 | Field::Id(..)
+                | Field::Path(_)
                 | Field::OfPlainLog(_) => 8,
             }
         }
