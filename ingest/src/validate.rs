@@ -1,7 +1,8 @@
 //! Validates records by size and age, and collects the reasons of rejections.
 
 use needle_storage::Retention;
-use needle_storage::model::{LogsBuilder, SENDER_KEY, Signal, UnixNanos, Value};
+use needle_storage::model::origin::other_services_of_staged;
+use needle_storage::model::{LogsBuilder, Signal, UnixNanos};
 
 use crate::settings::IngestSettings;
 
@@ -78,7 +79,8 @@ pub(crate) fn validate_record(
     let kept_for = |name: &str| retention.kept_ms(signal, name).unwrap_or(Retention::FOREVER_MS);
     let mut kept_ms = kept_for(service);
     if let Some(staged) = staged.filter(|_| age_ms > kept_ms) {
-        kept_ms = other_names(staged).map(|name| kept_for(&name)).fold(kept_ms, u64::max);
+        kept_ms =
+            other_services_of_staged(staged).map(|name| kept_for(&name)).fold(kept_ms, u64::max);
     }
     if age_ms > kept_ms {
         return Err(format!(
@@ -88,17 +90,6 @@ pub(crate) fn validate_record(
         ));
     }
     Ok(())
-}
-
-/// The services that the sender and the line of a staged log name.
-fn other_names(builder: &LogsBuilder) -> impl Iterator<Item = String> {
-    let resource = builder.resource().and_then(|json| Value::from_json(json).ok());
-    let of_sender = resource.and_then(|resource| Some(resource.get(SENDER_KEY)?.text()));
-    let of_line = Retention::SERVICE_KEYS.iter().find_map(|wanted| {
-        let (_, _, name) = builder.staged_attributes().staged().find(|(key, ..)| key == wanted)?;
-        Some(name.to_owned())
-    });
-    of_sender.into_iter().chain(of_line)
 }
 
 fn format_duration(ms: u64) -> String {

@@ -3,6 +3,7 @@
 use indexmap::IndexSet;
 use needle_model::conventions::{self, Convention, SAME_ATTRIBUTE};
 use needle_model::labels::Derived;
+use needle_model::origin::{OF_PROCESS, fallback_keys};
 use needle_model::predicate::{Facet, Field, IdKind, Predicate, TableColumn};
 use needle_model::{ORIGINAL_KEY, Signal, Within};
 
@@ -64,19 +65,6 @@ pub(super) const OF_RECORD: [(&str, Convention); 7] = [
     ("status_code", conventions::STATUS),
     ("needle.peer", conventions::PEER),
     ("needle.statement", conventions::STATEMENT),
-];
-
-/// The names of the conventions of a process. An attribute with one of their other keys may be
-/// about another process, so it counts only if the resource has none of the keys.
-pub(super) const OF_PROCESS: [(&str, Convention); 8] = [
-    ("instance", conventions::INSTANCE),
-    ("pod", conventions::POD),
-    ("namespace", conventions::NAMESPACE),
-    ("host", conventions::HOST),
-    ("hostname", conventions::HOST),
-    ("version", conventions::VERSION),
-    ("env", conventions::ENVIRONMENT),
-    ("environment", conventions::ENVIRONMENT),
 ];
 
 /// The values of `kind:` and `status:`, for suggestions.
@@ -226,19 +214,6 @@ fn attribute_places(name: &str, lower: &str) -> Vec<Field> {
         }
         None => vec![Field::Anywhere(all_names(name))],
     }
-}
-
-/// The keys that a name of [`OF_PROCESS`] reads if a record has neither it nor a standard key.
-pub fn fallback_keys(name: &str) -> Vec<String> {
-    let named = OF_PROCESS.iter().filter(|(own, _)| own.eq_ignore_ascii_case(name));
-    let others = named.flat_map(|(own, it)| it.others.iter().filter(move |key| *key != own));
-    others.map(|key| (*key).to_owned()).collect()
-}
-
-/// Whether a field has the [`fallback_keys`] of a name.
-pub fn is_fallback(field: &Field) -> bool {
-    matches!(field, Field::Resource(keys) | Field::Attribute(keys)
-        if OF_PROCESS.iter().any(|(name, _)| *keys == fallback_keys(name)))
 }
 
 /// The places of the value that groups, functions, facets and SQL read under a name: the first one

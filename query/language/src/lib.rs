@@ -46,14 +46,14 @@ pub use describe::{describe, describe_with};
 pub use effects::TimeSeries;
 pub use error::{LanguageError, nearest};
 pub use fields::{
-    LABEL, NAMES, STATEMENT_PATTERN, TARGET, code_beside_status, facet, fallback_keys,
-    has_other_meaning, is_attribute, is_beside_status, is_fallback, is_field_name,
-    is_on_status_of_logs, places,
+    LABEL, NAMES, STATEMENT_PATTERN, TARGET, code_beside_status, facet, has_other_meaning,
+    is_attribute, is_beside_status, is_field_name, is_on_status_of_logs, places,
 };
 pub use foreign::{KnownKeys, SampleTimes, attribute_condition};
 pub use logql::{LabelPlan, LogQl, LokiEntry, LokiSeries};
 pub use meaning::background_calls;
 pub use mentions::{Mention, mentions};
+pub use needle_model::origin::{fallback_keys, is_fallback};
 pub use query::{Query, in_query};
 pub use result_table::{Cell, ResultTable};
 pub use traceql::{

@@ -1,5 +1,6 @@
 //! Turns `name:value` into a predicate that tests every place which the name refers to.
 
+use needle_model::origin::is_fallback;
 use needle_model::predicate::{
     Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, pasted_ids,
 };
@@ -185,7 +186,7 @@ fn on_fields(fields: &[Field], operand: &Operand) -> Result<Predicate, LanguageE
     let test = |operand: &Operand| {
         let tests = fields.iter().enumerate().map(|(at, field)| {
             let test = field_predicate(field, operand)?;
-            if at == 0 || operand.is_any() || !fields::is_fallback(field) {
+            if at == 0 || operand.is_any() || !is_fallback(field) {
                 return Ok(test);
             }
             Ok(Predicate::And(

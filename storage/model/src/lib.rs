@@ -15,6 +15,7 @@ mod letter_variants;
 pub mod line_forms;
 pub mod message;
 mod number_column;
+pub mod origin;
 pub mod predicate;
 mod record;
 mod record_batches;

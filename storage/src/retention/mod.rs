@@ -80,8 +80,6 @@ pub(crate) struct RetentionInForce {
 impl Retention {
     /// The retention of a service whose records never expire although others do.
     pub const FOREVER_MS: u64 = u64::MAX;
-    /// The attributes in which the line of a log names a service. The first one that it has counts.
-    pub const SERVICE_KEYS: [&str; 3] = ["service", "service.name", "service_name"];
 
     /// The retention of one tenant. The first of these that is set counts: its rule for the
     /// service, the general rule for the service, its own duration, the general duration.

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::{Retention, RetentionInForce, RuleName, later};
-use crate::model::{RecordsView, SENDER_KEY, Signal, UnixNanos};
+use crate::model::origin::other_services;
+use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, Wildcard, without,
 };
@@ -97,7 +98,7 @@ impl Retention {
         let mut all =
             vec![Predicate::Signal(signal), self.name_kept_at_most(&Field::Service, signal, ms)];
         if signal == Signal::Logs {
-            for field in other_names() {
+            for field in other_services() {
                 let is_short = self.name_kept_at_most(&field, signal, ms);
                 let is_absent = not(Predicate::Field { field, test: FieldTest::Exists });
                 all.push(Predicate::Or(vec![is_absent, is_short]));
@@ -129,7 +130,7 @@ impl Retention {
 impl RuleName {
     /// Selects the records that have this name for a service.
     pub(crate) fn named_records(&self) -> Predicate {
-        let fields = [Field::Service].into_iter().chain(other_names());
+        let fields = [Field::Service].into_iter().chain(other_services());
         Predicate::Or(fields.map(|field| self.test_of(field)).collect())
     }
 
@@ -140,14 +141,6 @@ impl RuleName {
         };
         Predicate::Field { field, test: FieldTest::Wildcard(pattern) }
     }
-}
-
-/// Where a log has the name that did not become its service.
-fn other_names() -> [Field; 2] {
-    [
-        Field::Resource(vec![SENDER_KEY.to_owned()]),
-        Field::Attribute(Retention::SERVICE_KEYS.map(str::to_owned).into()),
-    ]
 }
 
 fn not(inner: Predicate) -> Predicate {
