@@ -10,6 +10,7 @@ use needle_model::conventions::{
     self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, STATUS, keys_for_durations,
 };
 use needle_model::labels::label_keys;
+use needle_model::origin::SERVICE_OF_LINE;
 
 use super::access_line::access_keys;
 
@@ -41,7 +42,7 @@ pub(super) static LOG_HEADER_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|
     let threads = THREAD_OR_ATTEMPT_KEYS.into_iter().flatten().copied();
     let own = threads.chain(keys_for_durations()).chain(SESSION_KEYS).chain(PID_KEYS);
     let failures = EXCEPTION_KEYS.iter().chain(STATUS.standard).copied();
-    own.chain(failures).chain(process_keys()).collect()
+    own.chain(failures).chain(SERVICE_OF_LINE).chain(process_keys()).collect()
 });
 
 /// The attributes of spans that stitching reads.

@@ -248,3 +248,14 @@ fn a_log_record_without_a_service_belongs_to_the_span_that_it_names() {
         assert_eq!((journey.services.len(), journey.services[0].logs), (1, 1));
     }
 }
+
+#[test]
+fn a_line_that_names_a_span_and_its_service_is_no_callee() {
+    for (named, nodes) in [("orders", 1), ("stock", 2)] {
+        let mut shop = Shop::default();
+        shop.span("orders", SERVER, 1, 0, 0, 100);
+        shop.log("prod-orders", 50, "paid").of_trace(1).on_span(1).attribute("service", named);
+        let journey = shop.stitched();
+        assert_eq!((journey.nodes.len(), journey.services.len()), (nodes, nodes), "{named}");
+    }
+}
