@@ -9,6 +9,7 @@ use super::input_reader::InputReader;
 use super::kind::Kind;
 use super::messages::Message;
 use super::records::Record;
+use super::sender::keep_stated_names;
 use crate::decode::DecodeError;
 use crate::line_formats::CompiledFormat;
 
@@ -65,7 +66,9 @@ impl<'t> InputReader<'_, '_, 't> {
         if is_of_container || message.bytes == 0 {
             message.bytes = line.len();
         }
-        let outer = std::mem::take(&mut message.entry.fields);
+        let mut outer = std::mem::take(&mut message.entry.fields);
+        // The object may be what the application wrote.
+        outer.extend(keep_stated_names([&outer], &mut fields));
         let entry = &mut message.entry;
         let weight = carrier.weight();
         let before = entry.grounds.time;

@@ -11,8 +11,9 @@ use std::cmp::Reverse;
 
 use super::evidence::Evidence;
 use super::fields::Field;
-use super::keys::{KeyRole, OF_PEERS, Role, role_of};
+use super::keys::{KeyRole, Role, role_of};
 use super::pairs;
+use super::service_keys::OF_PEERS;
 use crate::line_formats::FormatKeys;
 
 /// So many lines of a source vote.

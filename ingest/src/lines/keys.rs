@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 use needle_storage::model::message::{MESSAGE_KEYS, WRAPPERS};
 
 use super::evidence::Evidence;
+use super::service_keys::{Place, keys_in};
 
 /// What a key can say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -124,69 +125,6 @@ const PRIORITY: &[&str] = &[
     "syslog_severity_code",
 ];
 
-const SERVICE: &[&str] = &[
-    "service",
-    "service.name",
-    "app",
-    "application",
-    "logger_service",
-    "svc",
-    "service_name",
-    "servicename",
-    "dd.service",
-    "servicecontext.service",
-    "resource.service.name",
-    "resource.attributes.service.name",
-    "contextmap.service",
-    "contextmap.service.name",
-];
-
-/// What runtimes and collectors call the writer of a line.
-pub(super) const SERVICE_OF_ENVELOPE: &[&str] = &[
-    "syslog_identifier",
-    "programname",
-    "syslog_program",
-    "syslog.appname",
-    "kubernetes.labels.app.kubernetes.io/name",
-    "kubernetes.labels.app_kubernetes_io/name",
-    "kubernetes.labels.app",
-    "kubernetes.labels.k8s-app",
-    "kubernetes.deployment.name",
-    "k8s.deployment.name",
-    "kubernetes.container_name",
-    "kubernetes.container.name",
-    "k8s.container.name",
-    "container.name",
-    "container_name",
-    "_systemd_unit",
-    "faas.name",
-    "approlename",
-    "cloud_rolename",
-    "resource.labels.container_name",
-    "resource.labels.service_name",
-    "resource.labels.function_name",
-    "loggroup",
-    "docker.container_name",
-    // Loki
-    "stream.service_name",
-    "stream.app",
-    "labels.service_name",
-    "labels.app",
-];
-
-/// Keys that often name the writer, and sometimes its client or what it works on.
-const SERVICE_GUESSED: &[&str] = &[
-    "app_name",
-    "appname",
-    "application_name",
-    "applicationname",
-    "application.name",
-    "app.name",
-    "context.service",
-    "program",
-    "ident",
-];
-
 /// Keys with a meaning only beside another.
 const BESIDE: &[(Role, &str, &str)] = &[
     // zap's own names
@@ -205,16 +143,6 @@ const BESIDE: &[(Role, &str, &str)] = &[
     (Role::Service, "functionname", "functionversion"),
 ];
 
-/// Keys that name a client or a callee, and not the writer, if another key stands beside them.
-pub(super) const OF_PEERS: [(&str, &str); 3] = [
-    // FortiGate names the protocol of a connection so.
-    ("service", "devid"),
-    // PostgreSQL
-    ("application_name", "backend_type"),
-    // Traefik
-    ("ServiceName", "RequestMethod"),
-];
-
 /// Objects that hold the fields of the record only if it has no text beside them.
 const PAYLOADS: &[&str] = &["event", "payload", "data"];
 
@@ -226,19 +154,24 @@ static ROLES: LazyLock<HashMap<&'static str, KeyRole, ahash::RandomState>> = Laz
         (Role::Level, Evidence::Envelope, PRIORITY),
         // Datadog
         (Role::Level, Evidence::Guess, &["status"]),
-        (Role::Service, Evidence::Stated, SERVICE),
-        (Role::Service, Evidence::Envelope, SERVICE_OF_ENVELOPE),
-        (Role::Service, Evidence::Guess, SERVICE_GUESSED),
     ];
     let listed = lists.into_iter().flat_map(|(role, evidence, keys)| {
         keys.iter().map(move |key| (*key, role, evidence, None))
+    });
+    let places = [
+        (&[Place::Line], Evidence::Stated),
+        (&[Place::Envelope], Evidence::Envelope),
+        (&[Place::Guess], Evidence::Guess),
+    ];
+    let services = places.into_iter().flat_map(|(place, evidence)| {
+        keys_in(place).map(move |key| (key, Role::Service, evidence, None))
     });
     let beside = BESIDE.iter().map(|(role, key, beside)| {
         let evidence = if *role == Role::Service { Evidence::Guess } else { Evidence::Stated };
         (*key, *role, evidence, Some(*beside))
     });
     let mut roles = HashMap::default();
-    for ((key, role, evidence, beside), order) in listed.chain(beside).zip(0..) {
+    for ((key, role, evidence, beside), order) in listed.chain(services).chain(beside).zip(0..) {
         roles.entry(key).or_insert(KeyRole { role, order, beside, evidence, is_in_payload: false });
     }
     roles

@@ -60,7 +60,9 @@ mod request;
 mod review;
 pub(crate) mod rows;
 mod ruby;
+mod sender;
 mod sent_log;
+mod service_keys;
 mod settled;
 mod splitter;
 mod starts;
@@ -82,6 +84,7 @@ pub(crate) use messages::Message;
 pub(crate) use options::options_of;
 pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
+pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
 
 #[cfg(test)]
 mod evidence_tests;
@@ -93,6 +96,8 @@ mod law_tests;
 mod line_tests;
 #[cfg(test)]
 mod logger_tests;
+#[cfg(test)]
+mod origin_tests;
 #[cfg(test)]
 mod property_tests;
 #[cfg(test)]

@@ -11,6 +11,8 @@ use super::fields::Field;
 use super::join::exception_type;
 use super::reader::LineReader;
 use super::rows::RawLog;
+use super::sender::keep_stated_names;
+use super::service_keys::UNKNOWN_SERVICE;
 use super::settled::SourceForm;
 use super::text::{Parsed, TextReader};
 
@@ -24,6 +26,8 @@ impl LineReader<'_> {
         level: Option<Level<'_>>,
         is_line: bool,
     ) {
+        self.rows.use_origin_of_attributes();
+
         let (kind, body) = raw.body.unwrap_or((ValueKind::Empty, ""));
         let is_object = body.trim_start().starts_with('{');
         let has_fields =
@@ -31,7 +35,9 @@ impl LineReader<'_> {
         let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
         let read = if has_fields { self.read_body(text.trim_end(), is_line) } else { None };
         let mut entry = read.unwrap_or_default();
-        self.stage_fields(&mut entry);
+        if has_fields {
+            self.stage_fields(&mut entry);
+        }
 
         // The body and the attributes fill only what OTLP has left open.
         let mut raw = *raw;
@@ -44,18 +50,13 @@ impl LineReader<'_> {
         if raw.time == 0 {
             raw.time = entry.time.map_or(0, |time| time.0);
         }
-
-        // The following records have the service of their resource again.
-        let of_resource = entry.service.as_ref().map(|_| self.rows.builder.service().to_owned());
         if let Some(service) = &entry.service {
             self.rows.builder.set_service(Some(service));
         }
+
         if self.rows.append(place, &raw) {
             // It was read from no lines.
             self.previewed.iter_mut().for_each(|previewed| previewed.push(String::new()));
-        }
-        if let Some(service) = of_resource {
-            self.rows.builder.set_service(Some(&service));
         }
     }
 
@@ -63,7 +64,7 @@ impl LineReader<'_> {
     fn read_body<'t>(&mut self, body: &'t str, is_line: bool) -> Option<Entry<'t>> {
         let service = self.rows.builder.service();
         let mut entry = Entry::default();
-        if !service.starts_with("unknown_service") {
+        if service != UNKNOWN_SERVICE {
             entry.offer_service(service.to_owned().into(), Evidence::Stated);
         }
         let times = self.times.clone();
@@ -99,7 +100,14 @@ impl LineReader<'_> {
         let mut fields = std::mem::take(&mut entry.fields);
         // Readers would take it for the line.
         fields.retain(|field| field.key != ORIGINAL_KEY);
+
+        // The body must not change the origin that the attributes state.
+        let staged = self.rows.builder.attributes().staged();
+        let stated = Vec::from_iter(staged.map(|(key, _, text)| Field::text(key, text)));
+        let kept = keep_stated_names([&stated], &mut fields);
+        fields.extend(kept);
         self.rows.stage_derived(&fields);
+
         if let Some(name) = entry.text().and_then(exception_type) {
             self.rows.stage_derived(&[Field::text("exception.type", name)]);
         }

@@ -9,15 +9,20 @@
 //! (`pack_map_content` in plugins/filter_kubernetes/kubernetes.c).
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 use needle_storage::model::Value;
 use needle_storage::model::conventions::KUBERNETES;
 
 use super::fields::{Field, FieldValue, flatten};
-use super::keys::SERVICE_OF_ENVELOPE;
+use super::service_keys::{Place, keys_in};
 
 /// The start of the keys that shippers nest in one object.
 const OBJECT: &str = "kubernetes.";
+
+/// The keys in that object that name the application, by priority.
+static SENDER_KEYS: LazyLock<Vec<&str>> =
+    LazyLock::new(|| keys_in(&[Place::Envelope]).filter(|key| key.starts_with(OBJECT)).collect());
 
 /// What shippers say about the container of a line.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +50,16 @@ impl<'t> PodNames<'t> {
         (namespace.is_some() || pod.is_some()).then_some(PodNames { names, sender: None })
     }
 
+    /// The names among attributes of OTLP, under the keys that no application has for other things.
+    pub(super) fn of_attributes(attributes: &[Field<'t>]) -> PodNames<'t> {
+        let mut names = PodNames::of_fields(attributes).unwrap_or_default().names;
+        for (name, row) in names.iter_mut().zip(&KUBERNETES) {
+            let standard = attributes.iter().rfind(|field| field.key == row.standard);
+            *name = name.take().or_else(|| text_of(standard?));
+        }
+        PodNames { names, sender: None }
+    }
+
     /// The names among the fields of one object, if it has any.
     fn of_fields(fields: &[Field<'t>]) -> Option<PodNames<'t>> {
         if !fields.iter().any(|field| field.key.starts_with("kube")) {
@@ -57,8 +72,7 @@ impl<'t> PodNames<'t> {
             text_of(fields.iter().rfind(is_wanted)?)
         };
         let names = KUBERNETES.map(|row| value_of(row.of_shippers));
-        let mut of_sender = SERVICE_OF_ENVELOPE.iter().filter(|key| key.starts_with(OBJECT));
-        let sender = of_sender.find_map(|key| value_of(&[key]));
+        let sender = SENDER_KEYS.iter().find_map(|key| value_of(&[key]));
         let has_any = sender.is_some() || names.iter().any(Option::is_some);
         has_any.then_some(PodNames { names, sender })
     }

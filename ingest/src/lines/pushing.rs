@@ -88,6 +88,11 @@ impl LineReader<'_> {
     /// Adds a line to the input of its origin.
     pub(super) fn gather(&mut self, mut message: Message<'_>, line: &str) {
         message.origin = self.rows.origin().clone();
+        if message.kind == Kind::Body {
+            let lacks_service = self.rows.lacks_service(&message.origin);
+            let names = message.origin.sender().names(&message.entry.fields, lacks_service);
+            message.known_pod = names.map(Box::new);
+        }
         let service = message.entry.service.as_deref().unwrap_or_default();
         let key = Inputs::key((message.origin.source_key(), service), &message.entry.fields);
         let key = (!self.is_of_earlier_version()).then_some(key);

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use needle_storage::model::colours::without_colours;
-use needle_storage::model::conventions::{ENVIRONMENT, HOST, VERSION};
 use needle_storage::model::{
     AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, UnixNanos, ValueKind,
 };
@@ -20,6 +19,8 @@ use super::piece::{Line, Lines};
 use super::pod_names::PodNames;
 use super::reader::LineReader;
 use super::rows::{RawLog, ReadLog};
+use super::sender::keep_stated_names;
+use super::service_keys::UNKNOWN_SERVICE;
 use crate::open_records::{EarlierPart, OpenRow};
 
 /// A record with its lines.
@@ -188,8 +189,9 @@ impl<'t> Record<'t> {
         let is_named = message.kind == Kind::Syslog && has_host();
         let outer = if is_named { &[] } else { message.entry.fields.as_slice() };
         let own = &mut self.entry.fields;
-        let layers = [of_request, outer, &self.envelope, own];
-        overruled_origin(layers).for_each(|field| field.push(attributes));
+        for field in keep_stated_names([of_request, outer, &self.envelope], own) {
+            field.push(attributes);
+        }
         if have_conflict(&self.envelope, own) {
             rename_conflicts(&mut self.envelope, own, ENVELOPE_SUFFIX);
         }
@@ -212,7 +214,7 @@ impl<'t> Record<'t> {
     pub(super) fn pod(&self, input: &Input<'t>, fields: &[Field<'t>]) -> Option<PodNames<'t>> {
         let message = input.message(self.lines.first.number);
         if matches!(message.kind, Kind::Body | Kind::Syslog) {
-            return None;
+            return message.known_pod.as_deref().cloned();
         }
         let mut pod = message.pod();
         // A line of syslog comes from the host in its header, whatever it says.
@@ -223,6 +225,24 @@ impl<'t> Record<'t> {
             }
         }
         pod
+    }
+
+    /// Gives it the service that its sender states under any key, if it would have none.
+    fn name_service(
+        &mut self,
+        pod: Option<&PodNames<'t>>,
+        message: &Message<'_>,
+        default: Option<&str>,
+    ) {
+        if self.entry.service.as_deref().or(default).is_some_and(|name| name != UNKNOWN_SERVICE) {
+            return;
+        }
+        let of_pod = pod.and_then(|pod| pod.sender.clone()).filter(|name| name != UNKNOWN_SERVICE);
+        let stated = || message.origin.sender().service(&message.entry.fields, pod).map(Cow::Owned);
+        if let Some(service) = of_pod.or_else(stated) {
+            self.entry.service = Some(service);
+            self.sender = None;
+        }
     }
 
     /// What it adds to the resource of its message.
@@ -240,24 +260,6 @@ impl<'t> Record<'t> {
         let names = pod.into_iter().flat_map(PodNames::names);
         names.chain(sender.map(|sender| (SENDER_KEY, sender))).collect()
     }
-}
-
-/// The host, the environment and the version of an envelope, where an inner layer names another one
-/// under another key. Each has the key that it would get in a conflict, which filters read first.
-/// The layers begin with the outermost.
-fn overruled_origin<'f>(layers: [&'f [Field<'_>]; 4]) -> impl Iterator<Item = Field<'f>> {
-    let names = [("host", HOST), ("env", ENVIRONMENT), ("version", VERSION)];
-    names.into_iter().filter_map(move |(name, convention)| {
-        let is_named = |field: &&Field<'_>| {
-            (field.key == name || convention.has(&field.key)) && !field.value.to_text().is_empty()
-        };
-        let mut envelopes = layers[..layers.len() - 1].iter().enumerate();
-        let (at, outer) = envelopes.find_map(|(at, it)| Some((at, it.iter().find(is_named)?)))?;
-        let mut inner = layers[at + 1..].iter().copied().flatten().filter(is_named);
-        let is_overruled = inner.any(|field| field.key != outer.key && field.value != outer.value);
-        let key = || format!("{}{ENVELOPE_SUFFIX}", outer.key);
-        is_overruled.then(|| Field::new(key(), outer.borrowed().value))
-    })
 }
 
 impl LineReader<'_> {
@@ -294,6 +296,7 @@ impl LineReader<'_> {
         self.rows.identity.note_time(message.entry.time);
         self.rows.identity.note_time(record.open.and_then(|open| open.time));
         let pod = record.pod(input, &record.entry.fields);
+        record.name_service(pod.as_ref(), message, self.default_service);
         let names =
             (!self.is_of_earlier_version()).then(|| record.resource_names(pod.as_ref(), message));
         self.rows.use_origin(&message.origin, &names.unwrap_or_default());

@@ -16,11 +16,13 @@ use needle_storage::model::{
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
 use super::envelope::workload_of;
-use super::fields::Field;
+use super::fields::{Field, FieldValue};
 use super::identity::RequestIdentity;
 use super::join::{exception_type, is_of_stack};
 use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
+use super::sender::{Sender, resource_with};
+use super::service_keys::{Place, UNKNOWN_SERVICE, keys_in};
 use super::unordered::hash_json;
 use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
@@ -38,24 +40,8 @@ pub(crate) struct Resource {
     pub(crate) json: String,
     pub(crate) service: Option<String>,
     pub(crate) ids: FoundIds,
+    sender: OnceCell<Box<Sender>>,
 }
-
-/// The attributes that name the service of a resource without `service.name`, in order of
-/// preference.
-const SERVICE_KEYS: [&str; 12] = [
-    "k8s.deployment.name",
-    "k8s.statefulset.name",
-    "k8s.daemonset.name",
-    "k8s.cronjob.name",
-    "k8s.job.name",
-    "k8s.container.name",
-    "container.name",
-    "k8s.pod.name",
-    "faas.name",
-    "aws.ecs.task.family",
-    "systemd.unit",
-    "service",
-];
 
 impl Resource {
     /// The resource with these attributes. Of a repeated key, the last counts.
@@ -81,14 +67,14 @@ impl Resource {
         let named = self
             .service
             .as_deref()
-            .filter(|name| !name.is_empty() && !name.starts_with("unknown_service"));
+            .filter(|name| !name.is_empty() && !name.starts_with(UNKNOWN_SERVICE));
         named.map(str::to_owned).or_else(|| self.workload()).or_else(|| self.service.clone())
     }
 
     fn workload(&self) -> Option<String> {
         let Value::Map(attributes) = Value::from_json(&self.json).ok()? else { return None };
-        let found =
-            SERVICE_KEYS.iter().find_map(|key| attributes.iter().find(|(name, _)| name == key));
+        let found = keys_in(&[Place::Resource])
+            .find_map(|key| attributes.iter().find(|(name, _)| name == key));
         let (key, name) = found.and_then(|(key, value)| Some((key, value.as_str()?)))?;
         Some(
             if key == "k8s.pod.name" { workload_of(name) } else { name }
@@ -167,6 +153,11 @@ impl Origin {
     /// The namespace and the pod that the resource names.
     pub(super) fn pod(&self) -> Option<&PodNames<'static>> {
         self.pod.get_or_init(|| PodNames::of_resource(&self.resource.json)).as_ref()
+    }
+
+    /// What the resource says beyond its standard keys.
+    pub(super) fn sender(&self) -> &Sender {
+        self.resource.sender.get_or_init(|| Box::new(Sender::of_resource(&self.resource.json)))
     }
 }
 
@@ -248,18 +239,7 @@ impl<'d> LogAppender<'d> {
     /// Gives the following rows an origin, and its resource these names unless it has their keys.
     pub(super) fn use_origin(&mut self, origin: &Rc<Origin>, names: &[(&str, &str)]) {
         self.origin.clone_from(origin);
-        let with_names = || {
-            let mut all = match Value::from_json(&origin.resource.json) {
-                Ok(Value::Map(own)) => BTreeMap::from_iter(own),
-                _ => BTreeMap::new(),
-            };
-            for (key, name) in names {
-                all.entry((*key).to_owned()).or_insert_with(|| Value::String((*name).to_owned()));
-            }
-            let mut json = String::new();
-            Value::Map(all.into_iter().collect()).write_json(&mut json);
-            json
-        };
+        let with_names = || resource_with(&origin.resource.json, names);
         let json = match names {
             [] => &origin.resource.json,
             _ => {
@@ -270,6 +250,33 @@ impl<'d> LogAppender<'d> {
         self.builder
             .set_resource(non_empty(json), origin.service.as_deref().or(self.default_service));
         self.builder.set_scope(non_empty(&origin.scope));
+    }
+
+    /// Whether neither an origin nor the request names the service.
+    pub(super) fn lacks_service(&self, origin: &Origin) -> bool {
+        let service = origin.service.as_deref().or(self.default_service);
+        service.is_none_or(|name| name.is_empty() || name == UNKNOWN_SERVICE)
+    }
+
+    /// Gives the next row of OTLP the pod and the service that its staged attributes name.
+    pub(super) fn use_origin_of_attributes(&mut self) {
+        let lacks_service = self.lacks_service(&self.origin);
+        if !self.origin.sender().may_add(lacks_service) {
+            return;
+        }
+        let staged = self.builder.staged_attributes().staged();
+        let fields = Vec::from_iter(staged.filter_map(|(key, kind, text)| match kind {
+            ValueKind::String => Some(Field::text(key, text)),
+            ValueKind::Map => Some(Field::new(key, FieldValue::of(Value::from_text(kind, text)))),
+            _ => None,
+        }));
+        let pod = self.origin.sender().names(&fields, lacks_service).unwrap_or_default();
+
+        // This also removes the names of the row before.
+        self.use_origin(&self.origin.clone(), &Vec::from_iter(pod.names()));
+        if let Some(service) = &pod.sender {
+            self.builder.set_service(Some(service));
+        }
     }
 
     /// Rejects the record whose attributes are staged.

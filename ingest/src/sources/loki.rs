@@ -18,7 +18,7 @@ use super::json;
 use super::source::{HttpSource, Source};
 use crate::compression::Compression;
 use crate::decode::{DecodeBudget, DecodeError, DecodeResult, Decoder};
-use crate::lines::{Evidence, Field, Kind, LineReader, Message};
+use crate::lines::{Evidence, Field, Kind, LineReader, Message, UNKNOWN_SERVICE, service_labels};
 use crate::otlp::ProtobufReader;
 use crate::request::{Reading, media_type};
 use crate::service::{ExportResult, Ingest};
@@ -41,23 +41,6 @@ pub(super) static SOURCE: Source = Source {
     ..Source::NONE
 };
 
-/// The labels that name the service, as in Loki's `discover_service_name`.
-const SERVICE_LABELS: [&str; 14] = [
-    "service_name",
-    "service",
-    "app",
-    "application",
-    "app_name",
-    "name",
-    "app_kubernetes_io_name",
-    "container",
-    "container_name",
-    "k8s_container_name",
-    "component",
-    "workload",
-    "job",
-    "k8s_job_name",
-];
 const LEVEL_LABELS: [&str; 3] = ["level", "severity", "detected_level"];
 
 async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
@@ -97,8 +80,8 @@ fn begin_stream<'t>(reader: &mut LineReader<'_>, labels: &'t [Field<'_>]) -> Mes
     if value("filename").is_some() {
         message.set_of_file();
     }
-    for service in SERVICE_LABELS.into_iter().filter_map(value) {
-        let is_named = service != "unknown_service";
+    for service in service_labels().filter_map(value) {
+        let is_named = service != UNKNOWN_SERVICE;
         message.offer_service(service, if is_named { Evidence::Stated } else { Evidence::Default });
     }
     LEVEL_LABELS.into_iter().filter_map(value).any(|level| message.state_level(level));
