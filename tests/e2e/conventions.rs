@@ -11,7 +11,7 @@ use crate::search::START;
 /// Each convention with its name in queries and its meaning.
 const ROWS: [(&str, &str, Convention); 37] = [
     ("`method`", "the method of an HTTP request", table::METHOD),
-    ("`path`", "its path", table::PATH),
+    ("`path`", "its path, up to `?`", table::PATH),
     ("`route`", "the template of its path", table::ROUTE),
     ("`url`", "its whole URL", table::URL),
     (

@@ -49,6 +49,7 @@ fn a_condition_finds_a_path_with_and_without_its_query() {
         ("path:/out$/", &[0, 1]),
         (r#"path:"/checkout?fail=1""#, &[1]),
         ("path:*fail*", &[1]),
+        ("path:/checkout -path:*?*", &[0]),
     ] {
         let predicate = parse(query).unwrap();
         for key in PATH.keys() {
@@ -72,6 +73,7 @@ fn the_attribute_and_the_filter_of_a_reader_keep_the_query() {
         assert_eq!(rows(&parse("attr.path:/checkout").unwrap(), view), [0]);
         let seen = |text| rows(Query::parse_reader_filter(text).unwrap().predicate(), view);
         assert_eq!(seen("path:/checkout"), [0]);
+        assert_eq!(seen("path:/checkout OR path:/checkout?*"), [0, 1]);
         assert_eq!(seen("-path:/checkout"), [1, 2, 3]);
     });
 }
