@@ -130,6 +130,19 @@ fn ids_levels_and_exceptions_are_found_in_all_parts_of_an_otlp_log() {
 }
 
 #[test]
+fn a_path_ends_before_its_query_also_in_a_map_and_in_a_shard() {
+    let server = Server::start();
+    server.send_lines(&[json!({"RequestPath": "/checkout?fail=1"}), json!({"path": "/checkout"})]);
+    send(&server, "a", 9, &json!("done"), &json!({"req": {"url": "/checkout?fail=2"}}));
+    for _ in ["in memory", "in a shard"] {
+        assert_eq!(table(&server, "path:/checkout | count() by path"), json!([["/checkout", 3]]));
+        assert_eq!(server.search(r#"path:"/checkout?fail=1""#).len(), 1);
+        assert_eq!(table(&server, "* | parse /fail=(?<n>.)/ from path | sum(n)"), json!([[3]]));
+        server.flush();
+    }
+}
+
+#[test]
 fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
     let (_folder, server) =
         configured(r#"drop = [{ name = "words", query = "KeyError OR body:Zürich" }]"#);

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 
 use needle_storage::DecodedRequest;
+use needle_storage::model::message::place_of;
 use needle_storage::model::{
     Log, ORIGINAL_KEY, Record, RecordsView, Signal, Value, record_batches,
 };
@@ -50,6 +51,8 @@ fn add(before: &mut Log, log: Log) {
     let original = log.common.attributes.iter().find(|(key, _)| key == ORIGINAL_KEY);
     let sent = original.and_then(|(_, text)| text.as_str()).filter(|it| it.ends_with(&*line));
     let sent = sent.unwrap_or(&line);
+    let message = format!("{}\n{sent}", before.message().unwrap_or_default());
+
     let original = before.common.attributes.iter_mut().find(|(key, _)| key == ORIGINAL_KEY);
     let body = before.body.get_or_insert(Value::String(String::new()));
     for text in original.map(|(_, text)| text).into_iter().chain([body]) {
@@ -58,7 +61,9 @@ fn add(before: &mut Log, log: Log) {
             other => *other = Value::String(format!("{}\n{sent}", other.text())),
         }
     }
+    before.message_place = before.body.as_ref().map(|body| place_of(&body.text(), &message));
     before.app_line.iter_mut().for_each(|own| own.extend(["\n", &line]));
+
     let ids = &mut before.common.request_ids;
     let trace_id = log.common.trace_id.filter(|id| before.common.trace_id != Some(*id));
     for id in log.common.request_ids.iter().cloned().chain(trace_id.map(|id| id.to_string())) {

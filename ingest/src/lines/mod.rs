@@ -64,6 +64,7 @@ mod sender;
 mod sent_log;
 mod service_keys;
 mod settled;
+mod span_rows;
 mod splitter;
 mod starts;
 mod text;
@@ -85,6 +86,7 @@ pub(crate) use options::options_of;
 pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
 pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
+pub(crate) use span_rows::SpanAppender;
 
 #[cfg(test)]
 mod evidence_tests;

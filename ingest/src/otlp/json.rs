@@ -25,7 +25,8 @@ use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
 use crate::ids::{IdFinder, IdSource};
 use crate::lines::LineReader;
-use crate::lines::rows::{RawLog, Resource, SpanAppender};
+use crate::lines::SpanAppender;
+use crate::lines::rows::{RawLog, Resource};
 use crate::parse_warnings::ParseWarnings;
 
 pub(crate) fn decode_logs(

@@ -11,7 +11,7 @@ use super::typed_json::Object;
 use super::value::{push_attribute, write_map};
 use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
-use crate::lines::rows::SpanAppender;
+use crate::lines::SpanAppender;
 use crate::replaced::Replacements;
 
 pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeResult, DecodeError> {

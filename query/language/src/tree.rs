@@ -594,19 +594,23 @@ impl Condition {
 }
 
 impl Expression {
-    /// Makes it read the body where it reads the message.
-    pub(crate) fn read_body_for_message(&mut self) {
+    /// Makes it read the body for the message, and a path with its query.
+    pub(crate) fn read_whole_values(&mut self) {
         match self {
             Expression::Stored(StoredField {
                 values: TableColumn::Text(Facet::First(places)),
                 ..
             }) => {
-                for place in places.iter_mut().filter(|place| **place == Field::Message) {
-                    *place = Field::Body;
+                for place in places {
+                    match place {
+                        Field::Message => *place = Field::Body,
+                        Field::Path(whole) => *place = (**whole).clone(),
+                        _ => {}
+                    }
                 }
             }
             Expression::Call(_, arguments) => {
-                arguments.iter_mut().for_each(Self::read_body_for_message);
+                arguments.iter_mut().for_each(Self::read_whole_values);
             }
             _ => {}
         }

@@ -167,11 +167,11 @@ impl<'a> StepParser<'a> {
         }
     }
 
-    /// Reads the field or the call behind `from`. A parser gets the whole body for `message`, since
-    /// it looks for the fields around the message too.
+    /// Reads the field or the call behind `from`. A parser gets the whole body for `message`, and
+    /// the query of `path`, since it looks for fields there.
     pub(super) fn parsed_text(&mut self, example: &str) -> Parsed<Expression> {
         let (_, mut text) = self.field_or_call(example)?;
-        text.read_body_for_message();
+        text.read_whole_values();
         Ok(text)
     }
 
