@@ -5,8 +5,10 @@
 //! the interval contains 0 (Newcombe, Statistics in Medicine 17 (1998), 873-890, method 10). So a
 //! large difference among few records does not come before a smaller one among many.
 
+use std::collections::BTreeMap;
+
 use needle_storage::model::conventions::{
-    EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, STACK_TRACE, STATUS, VERSION, duration_keys,
+    EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, PATH, STACK_TRACE, STATUS, VERSION, duration_keys,
 };
 use needle_storage::predicate::{Field, Predicate};
 use needle_storage::{
@@ -94,6 +96,9 @@ impl ComparePlan {
     fn queries(&self, place: &ComparedPlace) -> bool {
         match place {
             ComparedPlace::Signal => self.queries_signal,
+            ComparedPlace::Path => {
+                self.queried.iter().filter_map(Field::keys).flatten().any(|key| PATH.has(key))
+            }
             ComparedPlace::Column(name) => {
                 Field::of_column(name).is_some_and(|field| self.queried.contains(&field))
             }
@@ -124,7 +129,7 @@ impl ComparePlan {
     pub(crate) fn answer(&self, compared: FieldComparison) -> CompareAnswer {
         let FieldComparison { fields: all, records, more, coverage } = compared;
         let (mut fields, mut skipped) = (Vec::new(), Vec::new());
-        for (place, counted) in &all {
+        for (place, counted) in shown_fields(&all) {
             let field =
                 name(place, |key| all.contains_key(&ComparedPlace::Attribute(key.to_owned())));
             let difference = match reason_to_skip(counted).filter(|_| !self.queries(place)) {
@@ -180,17 +185,35 @@ pub(crate) fn differences_in_attributes(
         ComparedPlace::Attribute(key) | ComparedPlace::Resource(key) => {
             is_wanted(key) && duration_keys().all(|duration| duration != key)
         }
+        ComparedPlace::Path => is_wanted("path"),
         ComparedPlace::Signal | ComparedPlace::Column(_) => false,
     };
     let counted =
-        fields.iter().filter(|(place, it)| is_compared(place) && it.skip_reason.is_none());
+        shown_fields(fields).filter(|(place, it)| is_compared(place) && it.skip_reason.is_none());
     counted.filter_map(|(place, it)| difference(&name(place, is_attribute), it, *records)).collect()
+}
+
+/// Lists the fields of an answer. If paths have queries, `path` without them takes the place of the
+/// attribute `path`. Otherwise it would only repeat the attributes.
+fn shown_fields(
+    all: &BTreeMap<ComparedPlace, ComparedField>,
+) -> impl Iterator<Item = (&ComparedPlace, &ComparedField)> {
+    let has_few_paths = all.get(&ComparedPlace::Path).is_some_and(|it| it.skip_reason.is_none());
+    let mut attributes =
+        PATH.keys().filter_map(|key| all.get(&ComparedPlace::Attribute(key.into())));
+    let has_queries = has_few_paths
+        && attributes
+            .any(|it| it.skip_reason.is_some() || it.values.keys().any(|it| it.contains('?')));
+    let hidden =
+        if has_queries { ComparedPlace::Attribute("path".into()) } else { ComparedPlace::Path };
+    all.iter().filter(move |(place, _)| **place != hidden)
 }
 
 /// The name of the field in a query.
 fn name(place: &ComparedPlace, is_attribute: impl Fn(&str) -> bool) -> String {
     match place {
         ComparedPlace::Signal => "kind".to_owned(),
+        ComparedPlace::Path => "path".to_owned(),
         ComparedPlace::Column(column) => column_name(column).unwrap_or(column).to_owned(),
         ComparedPlace::Attribute(key) => attribute_name(key),
         ComparedPlace::Resource(key) => resource_name(key, is_attribute(key)),

@@ -16,7 +16,7 @@ use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 /// The files for each of [`DIMENSIONS`]. The payloads of the first two are [`FieldCounts`] as JSON,
 /// like the entry in the footer of a shard.
 const FIELDS_FILES: [&str; 2] = ["fields.1", "service_fields.1"];
-const VALUES_FILES: [&str; 2] = ["values.1", "service_values.1"];
+const VALUES_FILES: [&str; 2] = ["values.2", "service_values.2"];
 
 /// Each cell has up to a thousand values of each field, so no table has both dimensions.
 const DIMENSIONS: [Dimensions; 2] = [

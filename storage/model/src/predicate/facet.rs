@@ -387,7 +387,8 @@ fn add_attributes<'v, 'a>(
                 .copied()
                 .map(FacetColumn::Attribute),
         );
-        if view.may_have_other_attributes() {
+        let may_have = || view.has_attribute(key) || view.request_keys().any(|own| own == key);
+        if view.may_have_other_attributes() && may_have() {
             places.push(FacetColumn::OtherAttributes(view, key));
         }
     }

@@ -9,6 +9,7 @@ use indexmap::IndexMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::model::conventions::PATH;
 use crate::model::field_stats::{PART_COLUMNS, field_columns};
 use crate::model::{
     AttributeColumn, AttributeValues, ColumnValue, DictionaryView, RecordField, RecordsView,
@@ -105,13 +106,19 @@ impl SharedScan for RecordSets {
     }
 }
 
+/// The keys that the name `path` reads, in its order.
+fn path_keys() -> Vec<String> {
+    let others = PATH.keys().filter(|key| *key != "path");
+    std::iter::once("path").chain(others).map(str::to_owned).collect()
+}
+
 /// Counts the rows of a scan.
 #[derive(Clone)]
 pub(crate) struct ComparisonCollector<'c> {
     comparison: &'c RecordSets,
     /// Whether the set of a record depends on its time. Then the time of each row is read.
     needs_time: bool,
-    facets: Vec<(&'static str, Facet)>,
+    facets: Vec<(ComparedPlace, Facet)>,
     counts: ValueCounts,
     /// The lengths of the request ids in the current batch. Values of other lengths are no ids.
     id_lengths: u64,
@@ -121,10 +128,13 @@ pub(crate) struct ComparisonCollector<'c> {
 
 impl<'c> ComparisonCollector<'c> {
     pub(crate) fn new(comparison: &'c RecordSets, needs_time: bool) -> ComparisonCollector<'c> {
+        let columns =
+            compared_fields().into_iter().map(|(name, facet)| (ComparedPlace::Column(name), facet));
+        let path = Field::Path(Box::new(Field::Attribute(path_keys())));
         ComparisonCollector {
             comparison,
             needs_time,
-            facets: compared_fields(),
+            facets: columns.chain([(ComparedPlace::Path, Facet::First(vec![path]))]).collect(),
             counts: ValueCounts::default(),
             id_lengths: 0,
             resources: IndexMap::default(),
@@ -199,7 +209,7 @@ impl<'c> ComparisonCollector<'c> {
     }
 
     fn count_columns(&mut self, view: &RecordsView<'_>, rows: &[u32], side: usize) {
-        for (name, facet) in &self.facets {
+        for (place, facet) in &self.facets {
             let mut numbers: HashMap<String, u32, ahash::RandomState> = HashMap::default();
             let mut counts: Vec<u64> = Vec::new();
             let mut number_of = |value: &str| match numbers.get(value) {
@@ -218,7 +228,7 @@ impl<'c> ComparisonCollector<'c> {
             FacetValues::of(Some(facet), view).count(rows, &mut number_of, &mut add);
             let count_of = |number: u32| counts.get(number as usize).copied().unwrap_or(0);
             let values = numbers.iter().map(|(text, number)| (text_value(text), count_of(*number)));
-            self.counts.add_all(ComparedPlace::Column(name), values, side);
+            self.counts.add_all(place.clone(), values, side);
         }
     }
 

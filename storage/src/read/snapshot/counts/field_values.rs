@@ -56,6 +56,8 @@ pub enum ComparedPlace {
     Attribute(String),
     /// An attribute of the resource.
     Resource(String),
+    /// The path of a request without its query, whichever attribute has it.
+    Path,
 }
 
 /// Without this alias, serde would borrow the name from its input.
@@ -183,8 +185,6 @@ impl ValueCounts {
         values: impl Iterator<Item = (ColumnValue<'v>, u64)>,
         side: usize,
     ) {
-        // The values are shown under their key, and the name `path` has no query.
-        let is_path = matches!(&place, ComparedPlace::Attribute(key) if key == "path");
         let mut values = values.filter(|(_, count)| *count > 0).peekable();
         let mut all_values = self.all_values;
         let Some(field) = values.peek().and_then(|_| self.field(place)) else { return };
@@ -193,7 +193,7 @@ impl ValueCounts {
             if field.skip_reason.is_some() {
                 continue;
             }
-            let value = if is_path { value.before_query().unwrap_or(value) } else { value }.text();
+            let value = value.text();
             if let Some(counts) = field.values.get_mut(value.as_ref()) {
                 counts[side] += count;
             } else if all_values < ALL_VALUES_MAX
