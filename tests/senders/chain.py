@@ -63,13 +63,14 @@ class Chain:
     def run(self) -> None:
         """Send REQUESTS, and wait until the server has all their records."""
         gateway, checkout, payments = free_ports(3)
-        with running(self._pino(payments), self._deno(checkout, payments)):
-            # Traefik exports its last records when it stops.
-            with running(self._traefik(gateway, checkout)):
-                poll("the routes of Traefik", lambda: _has_routes(gateway))
-                for request in REQUESTS:
-                    assert _status(gateway, request.target, request.id) == request.status
+        with running(
+            self._pino(payments), self._deno(checkout, payments), self._traefik(gateway, checkout)
+        ):
+            poll("the routes of Traefik", lambda: _has_routes(gateway))
+            for request in REQUESTS:
+                assert _status(gateway, request.target, request.id) == request.status
 
+            # Traefik keeps running, because it may stop without exporting its last logs.
             if self.way != Way.SDK:
                 for service in LOGS_PER_REQUEST:
                     self._send_output(service)
