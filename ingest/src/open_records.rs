@@ -45,6 +45,8 @@ pub(crate) enum Stage {
     OpenException,
     /// It has an exception or a frame.
     Thrown,
+    /// It is an object that reports no problem, so a stack trace below it is another event.
+    Complete,
 }
 
 /// What decides whether a line of the next request belongs to a record.

@@ -29,7 +29,8 @@ fn key_values(object: &Value) -> Value {
 /// Sends one log of OTLP. The severity 0 is none.
 fn send(server: &Server, service: &str, severity: u8, body: &Value, attributes: &Value) {
     let record = json!({"severityNumber": severity, "body": any_value(body), "attributes": key_values(attributes)});
-    let resource = json!({"attributes": key_values(&json!({"service.name": service}))});
+    let names = json!({"service.name": service, "region": "eu", "deployment.environment": "prod"});
+    let resource = json!({"attributes": key_values(&names)});
     let logs = json!({"resource": resource, "scopeLogs": [{"logRecords": [record]}]});
     server
         .post("/v1/logs", "application/json", json!({"resourceLogs": [logs]}).to_string())
@@ -143,6 +144,43 @@ fn a_path_ends_before_its_query_also_in_a_map_and_in_a_shard() {
 }
 
 #[test]
+fn a_comparison_has_the_path_without_its_query() {
+    let server = Server::start();
+    for (level, path) in [("error", "/pay"), ("info", "/cart")] {
+        let line = |n| json!({"level": level, "msg": "done", "uri": format!("{path}?n={n}")});
+        server.send_lines(&Vec::from_iter((0..40).map(line)));
+    }
+    let answer = server.get("/api/v1/compare", &[("q", "level:error")]).expect(200);
+    assert_eq!(answer["fields"][0]["field"], "path", "{answer}");
+    let values = answer["fields"][0]["values"].as_array().unwrap();
+    assert!(values.iter().any(|it| it["value"] == "/pay" && it["selected"] == 40), "{answer}");
+}
+
+#[test]
+fn a_body_hides_no_value_that_otlp_states() {
+    let server = Server::start();
+    let body = json!({"msg": "x", "status": 200, "path": "/tmp", "region": "us", "env": "dev"});
+    let attributes = json!({"http.response.status_code": 502, "url.path": "/pay"});
+    send(&server, "a", 9, &body, &attributes);
+    send(&server, "a", 9, &json!(body.to_string()), &attributes);
+    assert_eq!(
+        server.search("status>=500 path:/pay region:eu env:prod env_extracted:dev").len(),
+        2
+    );
+}
+
+#[test]
+fn the_members_of_an_object_do_not_copy_a_long_key() {
+    let server = Server::start();
+    let key = "k".repeat(300);
+    let body = json!({&key: {"a": 1, "b": 2}});
+    send(&server, "a", 9, &body, &Value::Null);
+    send(&server, "a", 9, &json!(body.to_string()), &Value::Null);
+    let found = server.search(&format!("{key}.b:2"));
+    assert_eq!([&found[0]["attributes"], &found[1]["attributes"]], [&body; 2]);
+}
+
+#[test]
 fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
     let (_folder, server) =
         configured(r#"drop = [{ name = "words", query = "KeyError OR body:Zürich" }]"#);
@@ -155,14 +193,18 @@ fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
 
 #[test]
 fn a_message_is_redacted_with_its_body() {
-    let server = Server::start_with(&["--redact=email,secret"]);
+    let (_folder, server) =
+        configured("redact = ['email', 'secret']\nredact_keys = ['kubernetes.pod_name']");
+    server.send_lines(&[
+        json!({"log": "up", "kubernetes": {"pod_name": "hunter2", "container_name": "b"}}),
+    ]);
     let line = r#"{"password":"hunter2","msg":"mail to bob@example.org in Z\u00fcrich"}"#;
     for severity in [0, 9] {
         send(&server, "a", severity, &json!(line), &Value::Null);
         send(&server, "a", severity, &serde_json::from_str(line).unwrap(), &Value::Null);
     }
     assert_eq!(
-        table(&server, "* | count() by message"),
+        table(&server, "service:a | count() by message"),
         json!([["mail to [redacted:email] in Zürich", 4]])
     );
     assert!(!is_on_disk(server.data(), "bob@") && !is_on_disk(server.data(), "hunter2"));

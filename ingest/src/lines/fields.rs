@@ -32,6 +32,9 @@ pub(crate) enum FieldValue<'t> {
     Other(Value),
 }
 
+/// An object under a longer key stays one field. Each of its members would copy that key.
+pub(super) const PREFIX_BYTES_MAX: usize = 256;
+
 /// The new key may be taken, too. Without a bound, a chain of such keys would multiply the size of
 /// a record. Beyond it, the key is a repeated one, of which the last counts.
 const SUFFIXES_MAX: usize = 4;
@@ -193,10 +196,21 @@ pub(super) fn to_json(fields: &[Field<'_>]) -> String {
     format!("{{{}}}", Vec::from_iter(fields.iter().map(member)).join(","))
 }
 
+/// Returns the fields of a map in typed JSON.
+pub(super) fn fields_of_map(json: &str) -> Vec<Field<'static>> {
+    let mut fields = Vec::new();
+    if let Ok(Value::Map(members)) = Value::from_json(json) {
+        for (key, value) in members {
+            flatten(key, value, &mut fields);
+        }
+    }
+    fields
+}
+
 /// Adds a value to `fields`, members of maps under dotted keys.
 pub(crate) fn flatten(key: String, value: Value, fields: &mut Vec<Field<'_>>) {
     match value {
-        Value::Map(entries) if !entries.is_empty() => {
+        Value::Map(entries) if !entries.is_empty() && key.len() <= PREFIX_BYTES_MAX => {
             let first = fields.len();
             entries
                 .into_iter()

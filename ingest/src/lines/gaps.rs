@@ -8,6 +8,11 @@ pub(super) const TRACE_GAP_MAX_NS: u64 = 5 * SECOND_NS;
 /// A logger writes a message of several lines at once, so its lines reach a runtime within this.
 pub(super) const MESSAGE_GAP_MAX_NS: u64 = SECOND_NS / 4;
 
+/// Whether the stamps of two lines are as close as those of one message, as far as they are known.
+pub(super) fn is_at_once(last: Option<UnixNanos>, next: Option<UnixNanos>) -> bool {
+    last.zip(next).is_none_or(|(last, next)| last.0.abs_diff(next.0) <= MESSAGE_GAP_MAX_NS)
+}
+
 /// Whether two lines may have reached their envelopes within this time. Stamps in whole seconds
 /// mean any moment within their seconds.
 pub(super) fn is_within(last: Option<UnixNanos>, next: Option<UnixNanos>, gap_max_ns: u64) -> bool {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{HashMap, VecDeque};
 
-use needle_storage::model::UnixNanos;
+use needle_storage::model::{Severity, UnixNanos};
 
 use super::backlog::is_backlog;
 use super::carrier::{Carrier, merged_line};
@@ -358,6 +358,11 @@ impl<'t> InputReader<'_, '_, 't> {
         let stamp = entry.stamp();
         times.within(stamp, || self.texts(source, format).take_object(fields, entry));
         self.finish_entry(source, entry, stamp, opened.inner > 0);
+        let is_routine = entry.level.as_ref().is_some_and(|level| level.severity < Severity::WARN)
+            && entry.grounds.level == Evidence::Stated;
+        if is_routine && let Some(open) = &mut record.open {
+            open.tail.stage = Stage::Complete;
+        }
         self.begin(source, record);
         Ok(())
     }
@@ -446,7 +451,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if let Parsed::Message(head) = &parsed {
             head_bytes = head.end;
             open.level_at = head.level_at;
-            if join::untagged(&text[head.end..]).trim_start().is_empty() {
+            if join::untagged(text, head.end).trim_start().is_empty() {
                 open.tail.stage = Stage::Empty;
             }
             if head.is_complete() {
@@ -513,7 +518,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if record.bytes + lines.bytes() < bytes_max {
             // Tags alone are no message.
             let is_empty = record.open.is_some_and(|open| open.tail.stage == Stage::Empty);
-            if is_empty && record.entry.text().is_some_and(|own| join::untagged(own).is_empty()) {
+            if is_empty && record.entry.text().is_some_and(|own| own.starts_with('[')) {
                 record.entry.set_text("");
             }
             record.open = open;

@@ -104,10 +104,23 @@ pub(super) fn closes_string(line: &str) -> bool {
     matches!(line.as_bytes(), [b'"', b'}' | b']' | b',', ..])
 }
 
-/// Whether a line begins a stack trace. The name of an exception does so only before a frame.
-pub(super) fn begins_trace(line: &str, next: &str) -> bool {
+/// Whether a line is a part of a stack trace, as it or the following lines show. The name of an
+/// exception and its indented details are one only before a frame.
+pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l str>) -> bool {
+    const DETAIL_LINES_MAX: usize = 8;
+    let mut indented = following.take(DETAIL_LINES_MAX).take_while(|it| is_indented(it)).peekable();
+
+    // A frame of Go is a function, and its file on the next line.
+    let is_go_file = |line: &str| line.starts_with('\t') && line.contains(".go:");
+    let is_go_frame = is_go_file(line) || indented.peek().is_some_and(|next| is_go_file(next));
+    let precedes_frame = (names_error(line) || is_indented(line)) && indented.any(is_of_stack);
     !line.contains('\n')
-        && (is_of_trace(line) && !is_exception(line) || names_error(line) && is_of_stack(next))
+        && (is_of_trace(line) && !is_exception(line) || is_go_frame || precedes_frame)
+}
+
+/// Whether a line begins another stack trace, below a record that is nothing but one.
+pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
+    tail.stage == Stage::Thrown && !tail.is_trace && is_exception(first) && is_exception(line)
 }
 
 /// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.
@@ -135,7 +148,7 @@ impl<'l> Tagged<'l> {
         let is_exception = || ruby::exception_class(text).is_some();
         match tail.stage {
             Stage::Empty => is_exception() || is_of_trace(text),
-            Stage::Message => is_of_stack(text),
+            Stage::Message | Stage::Complete => is_of_stack(text),
             Stage::OpenException | Stage::Thrown => {
                 text.is_empty() || is_exception() || ruby::is_place(text) || tail.has_inside(text)
             }
@@ -143,9 +156,15 @@ impl<'l> Tagged<'l> {
     }
 }
 
-/// Returns a line without its tags, if one of them is an id.
-pub(super) fn untagged(line: &str) -> &str {
-    Tagged::of(line).map_or(line, |tagged| tagged.text)
+/// Returns the message of a line without its tags, if one of them is an id. That may end the head.
+pub(super) fn untagged(line: &str, head_bytes: usize) -> &str {
+    let (head, message) = line.split_at(head_bytes);
+    if !message.starts_with('[') {
+        return message;
+    }
+    let with_last_tag = || Tagged::of(&line[head.rfind('[')?..]);
+    let tagged = Tagged::of(message).or_else(with_last_tag);
+    tagged.map(|it| it.text).filter(|text| text.len() < message.len()).unwrap_or(message)
 }
 
 /// Whether a line is a frame of a stack trace.

@@ -8,11 +8,11 @@ use super::carrier::Carrier;
 use super::entry::{self, Level};
 use super::evidence::Evidence;
 use super::fields::Field;
-use super::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_within};
+use super::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_at_once, is_within};
 use super::head::{self, Head};
 use super::input::Framing;
 use super::input_reader::{Around, Decision, InputReader, Source};
-use super::join::{self, Tagged, Tail};
+use super::join::{self, Stage, Tagged, Tail};
 use super::kind::Kind;
 use super::open_end::OpenEnd;
 use super::opening::{BARE_SOURCE, SOURCE_HASHER};
@@ -97,19 +97,24 @@ impl<'t> InputReader<'_, '_, 't> {
             None => tail.has_inside(text),
         };
 
+        let following = (number..input.ends.len()).map(|index| input.line(index));
+        let is_in_trace = || is_inside() || join::is_in_trace(text, following.clone());
+
         // An event is complete, unless it is a line of a stack trace.
-        if input.message(number).is_event {
-            let next = if number < input.ends.len() { input.line(number) } else { "" };
-            if !is_inside() && !join::begins_trace(text, next) {
-                return false;
-            }
+        if input.message(number).is_event && !is_in_trace()
+            || tail.stage == Stage::Complete && !join::is_indented(text)
+        {
+            return false;
         }
 
-        // A collector reads the lines of a file when it has time.
+        // The later a line comes, the more evidence it needs. But a collector reads the lines of a
+        // file when it has time.
+        let time = around.entry.time;
         let is_read_later = around.entry.grounds.time == Evidence::Default;
-        is_within(stamp, around.entry.time, MESSAGE_GAP_MAX_NS)
-            || is_within(stamp, around.entry.time, TRACE_GAP_MAX_NS)
-                && (is_read_later || is_inside())
+        let has_mark = || join::continues(tail, text) || join::names_error(text) || is_in_trace();
+        is_at_once(stamp, time)
+            || is_within(stamp, time, MESSAGE_GAP_MAX_NS) && has_mark()
+            || is_within(stamp, time, TRACE_GAP_MAX_NS) && (is_read_later || is_inside())
     }
 
     /// Whether a blank line is no record. An empty message of a protocol is one, unless it stands
@@ -238,6 +243,7 @@ impl<'t> InputReader<'_, '_, 't> {
             return Ok(Decision::Begin(Parsed::Message(head)));
         }
         let is_part = self.may_follow(around, text, open.tail, open.time)
+            && !join::begins_next_trace(first, open.tail, text)
             && self.is_part(around, text, &parsed, format);
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
     }

@@ -115,8 +115,39 @@ fn five_seconds_apply_only_inside_a_stack_trace() {
 
 #[test]
 fn a_stamp_in_whole_seconds_means_any_moment_of_that_second() {
-    let lines = sent([(999, FAILED), (1_001, "no card"), (3_001, "cache warmed")]);
+    let lines = sent([(999, FAILED), (1_001, THROWN), (2_001, "cache warmed")]);
     assert_eq!(lengths([Way::named("Docker's fluentd driver").request(&lines)]), [2, 1]);
+}
+
+#[test]
+fn the_frames_below_an_event_show_that_it_is_of_a_stack_trace() {
+    assert_eq!(lengths([events(&[FAILED, THROWN, "  Detail: Key exists.", FRAME])]), [4]);
+    assert_eq!(lengths([events(&[FAILED, "shop/pay.Charge", "\t/app/pay/pay.go:40"])]), [3]);
+}
+
+#[test]
+fn a_stack_trace_joins_no_other_one_and_no_object_that_reports_no_problem() {
+    let lines = [r#"{"level":"info","msg":"ok"}"#, THROWN, FRAME, THROWN, FRAME];
+    for way in &WAYS {
+        assert_eq!(
+            lengths([way.request(&sent(lines.map(|line| (1, line))))]),
+            [1, 2, 2],
+            "{}",
+            way.name
+        );
+    }
+}
+
+#[test]
+fn further_tags_change_no_exception_and_no_status() {
+    let found = logs(&rails(true).replace(&format!("[{ID}]"), &format!("[{ID}] [127.0.0.1]")));
+    assert_eq!(attribute(&found[0], "http.response.status_code").unwrap(), "500");
+    assert_eq!(text(&found[1]), text(&logs(&rails(true))[1]));
+}
+
+#[test]
+fn a_sentence_about_a_panic_is_no_error() {
+    assert_eq!(one("2026/12/18 23:59:00 ui: panic button pressed: room 4").severity.0, 0);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use serde::de::{
 };
 use serde_json::value::RawValue;
 
-use super::fields::{Field, FieldValue, mark_object};
+use super::fields::{Field, FieldValue, PREFIX_BYTES_MAX, mark_object};
 use crate::decode::{DecodeBudget, DecodeError};
 
 /// Why a message that has to be an object is rejected.
@@ -225,6 +225,10 @@ impl<'t> Visitor<'t> for Member<'_, 't, '_> {
     }
 
     fn visit_map<A: MapAccess<'t>>(self, access: A) -> Result<(), A::Error> {
+        if self.key.len() > PREFIX_BYTES_MAX {
+            let value = JsonValueSeed { budget: &mut *self.budget }.visit_map(access)?;
+            return self.take(FieldValue::Other(value));
+        }
         let before = self.fields.len();
         Members { fields: &mut *self.fields, prefix: &self.key, budget: &mut *self.budget }
             .visit_map(access)?;

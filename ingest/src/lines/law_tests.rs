@@ -77,7 +77,7 @@ fn found_words(log: &Log, of_file: &Log) -> BTreeSet<String> {
     for row in 0..view.len() {
         let mut found = BTreeSet::new();
         for_each_text(&view, row, |text| {
-            words_lowercase(text, |word| found.extend(wanted.take(word)))
+            words_lowercase(text, |word| found.extend(wanted.take(word)));
         });
         wanted = found;
     }

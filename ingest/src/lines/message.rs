@@ -145,10 +145,13 @@ impl<'t> Entry<'t> {
             head.time.and_then(|text| times.leading_behind(&line[..line.len() - text.len()], text));
         let time = time.map(|leading| leading.time);
 
-        // A stated time wins, but the same moment in the line is still a part of its head.
+        // A stated time wins. That of the line is still a part of its head, if it is the same
+        // moment or if the other lines have one too.
+        let of_time = evidence(is_complete, Token::Time);
         let stated = self.time.filter(|_| self.grounds.time == Evidence::Stated);
-        let has_time = stated.zip(time).is_some_and(|(stated, time)| agrees(stated, time))
-            || time.is_some_and(|time| self.offer_time(time, evidence(is_complete, Token::Time)));
+        let is_of_head = |(stated, time)| of_time == Evidence::Form || agrees(stated, time);
+        let has_time = stated.zip(time).is_some_and(is_of_head)
+            || time.is_some_and(|time| self.offer_time(time, of_time));
         let Some(level) = head.level else {
             // A time that is not the record's is the first word of its message.
             if has_time {

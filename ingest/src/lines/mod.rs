@@ -67,6 +67,7 @@ mod settled;
 mod span_rows;
 mod splitter;
 mod starts;
+mod stated_keys;
 mod text;
 mod unordered;
 mod usual_keys;

@@ -7,7 +7,7 @@ use needle_storage::model::{ORIGINAL_KEY, ValueKind};
 use super::carrier::Carrier;
 use super::entry::{Entry, Level};
 use super::evidence::Evidence;
-use super::fields::Field;
+use super::fields::{Field, fields_of_map};
 use super::join::exception_type;
 use super::reader::LineReader;
 use super::rows::RawLog;
@@ -33,7 +33,7 @@ impl LineReader<'_> {
         let has_fields =
             kind == ValueKind::Map || kind == ValueKind::String && (is_line || is_object);
         let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
-        let read = if has_fields { self.read_body(text.trim_end(), is_line) } else { None };
+        let read = if has_fields { self.read_body(kind, text.trim_end(), is_line) } else { None };
         let mut entry = read.unwrap_or_default();
         if has_fields {
             self.stage_fields(&mut entry);
@@ -60,8 +60,13 @@ impl LineReader<'_> {
         }
     }
 
-    /// Reads a body that is a JSON object, or any line if `is_line`.
-    fn read_body<'t>(&mut self, body: &'t str, is_line: bool) -> Option<Entry<'t>> {
+    /// Reads a body that is a map or a JSON object, or any line if `is_line`.
+    fn read_body<'t>(
+        &mut self,
+        kind: ValueKind,
+        body: &'t str,
+        is_line: bool,
+    ) -> Option<Entry<'t>> {
         let service = self.rows.builder.service();
         let mut entry = Entry::default();
         if service != UNKNOWN_SERVICE {
@@ -75,7 +80,10 @@ impl LineReader<'_> {
             format: self.formats.of(Some(service)),
             last_access: &mut 0,
         };
-        let parsed = reader.parse(body).ok()?;
+        let parsed = match kind {
+            ValueKind::Map => Parsed::Object(fields_of_map(body)),
+            _ => reader.parse(body).ok()?,
+        };
         let carrier = match &parsed {
             Parsed::Object(fields) => Carrier::of(fields),
             _ if is_line => None,
@@ -101,9 +109,13 @@ impl LineReader<'_> {
         // Readers would take it for the line.
         fields.retain(|field| field.key != ORIGINAL_KEY);
 
-        // The body must not change the origin that the attributes state.
-        let staged = self.rows.builder.attributes().staged();
+        // The body must not hide what the attributes and the resource state, or change the origin.
+        let staged = self.rows.builder.staged_attributes().staged();
         let stated = Vec::from_iter(staged.map(|(key, _, text)| Field::text(key, text)));
+        let hides = self.rows.origin().sender().keys.hidden_by(stated.iter().map(|it| &*it.key));
+        for field in fields.iter_mut().filter(move |field| hides(&field.key)) {
+            field.key.to_mut().push_str("_extracted");
+        }
         let kept = keep_stated_names([&stated], &mut fields);
         fields.extend(kept);
         self.rows.stage_derived(&fields);

@@ -6,21 +6,19 @@ use needle_storage::model::Severity;
 use super::entry::{Entry, Level};
 use super::evidence::Evidence;
 use super::fields::{Field, FieldValue};
-use super::join;
 
 impl Entry<'_> {
     /// Takes the status that a message reports. A failure without a level becomes an error.
     pub(super) fn take_outcome(&mut self, message: &str) {
-        let Some((first_word, rest)) = join::untagged(message).split_once(' ') else { return };
+        let Some((first_word, rest)) = message.split_once(' ') else { return };
         let status = status_of(rest);
         if let Some(status) = status {
             let code = FieldValue::Int(status.as_u16().into());
             self.fields.push(Field::new("http.response.status_code", code));
         }
 
-        // A library that recovers from a panic names itself first: `http: panic serving ADDR: why`.
-        let is_panic =
-            first_word.ends_with(':') && rest.starts_with("panic ") && rest.contains(": ");
+        // Go's net/http logs the panic of a handler as `http: panic serving ADDR: why`.
+        let is_panic = first_word.ends_with(':') && rest.starts_with("panic serving ");
         if is_panic || status.is_some_and(|status| status.is_server_error()) {
             self.offer_level(Level::of(Severity::ERROR), Evidence::Guess);
         }

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use needle_storage::model::unescape;
+
 use super::fields::Field;
 
 /// The fields of a line that is nothing but pairs.
@@ -122,20 +124,9 @@ fn bracketed(text: &str, open: char, close: char) -> Option<(Cow<'_, str>, usize
     None
 }
 
+/// Decodes a quoted value. Some loggers escape nothing, so `\b` and `\f` stay: `"C:\bin"`.
 fn unescaped(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        match (c, if c == '\\' { chars.next() } else { None }) {
-            ('\\', Some('n')) => plain.push('\n'),
-            ('\\', Some('t')) => plain.push('\t'),
-            ('\\', Some('r')) => plain.push('\r'),
-            ('\\', Some(other @ ('"' | '\'' | '\\' | '/'))) => plain.push(other),
-            ('\\', other) => plain.extend(['\\'].into_iter().chain(other)),
-            (c, _) => plain.push(c),
-        }
-    }
-    plain
+    unescape(text).replace('\u{8}', "\\b").replace('\u{c}', "\\f")
 }
 
 #[cfg(test)]
@@ -148,6 +139,11 @@ mod tests {
             .map(|field| format!("{}:{}", field.key, field.value.to_text()))
             .collect::<Vec<_>>()
             .join("|")
+    }
+
+    #[test]
+    fn the_escapes_of_a_value_are_decoded() {
+        assert_eq!(unescaped(r"K\u00f6ln\n\x1b C:\bin\users"), "Köln\n\u{1b} C:\\bin\\users");
     }
 
     #[test]

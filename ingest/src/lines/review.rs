@@ -3,7 +3,7 @@
 
 use super::carrier::source_names;
 use super::evidence::Evidence;
-use super::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_within};
+use super::gaps::{TRACE_GAP_MAX_NS, is_at_once, is_within};
 use super::input::Framing;
 use super::input_reader::{Around, Decision, InputReader};
 use super::join::{self, Tagged};
@@ -73,7 +73,7 @@ impl<'t> InputReader<'_, '_, 't> {
             Decision::Begin(parsed) if parsed.is_record() => return Ok(decision),
             _ if format.is_some_and(|format| format.first_line.is_some()) => Doubt::Slight,
             Decision::Begin(_) => self.doubt_of_start(around, text, open),
-            Decision::Join(_) => self.doubt_of_join(around, text, open),
+            Decision::Join(_) => self.doubt_of_join(text, open),
         };
 
         let begins = matches!(decision, Decision::Begin(_));
@@ -86,28 +86,24 @@ impl<'t> InputReader<'_, '_, 't> {
 
     /// Rates a start. It is in doubt if only the envelope keeps the line from the record before it.
     fn doubt_of_start(&self, around: &Around<'_>, text: &str, open: OpenEnd) -> Doubt {
-        let is_near = |gap_max_ns| is_within(open.time, around.entry.time, gap_max_ns);
-        if !is_near(TRACE_GAP_MAX_NS) || self.may_follow(around, text, open.tail, open.time) {
+        let is_near = is_within(open.time, around.entry.time, TRACE_GAP_MAX_NS);
+        if !is_near || self.may_follow(around, text, open.tail, open.time) {
             return Doubt::Slight;
         }
         let is_plain = self.sources[around.source].form.has_heads
             && open.plain_lines_left > 0
-            && is_near(MESSAGE_GAP_MAX_NS)
+            && is_at_once(open.time, around.entry.time)
             && !self.names_id(text);
         if is_plain || join::continues(open.tail, text) { Doubt::Strong } else { Doubt::Moderate }
     }
 
-    /// Rates a join. It is in doubt if the line has an envelope, an id or a time of its own.
-    fn doubt_of_join(&self, around: &Around<'_>, text: &str, open: OpenEnd) -> Doubt {
+    /// Rates a join. It is in doubt if the line has an envelope or an id of its own.
+    fn doubt_of_join(&self, text: &str, open: OpenEnd) -> Doubt {
         let has_own_envelope = self.request.review.as_ref().is_some_and(|it| it.is_new_envelope);
         let has_own_id =
             Tagged::of(text).is_some() || join::closes_string(text) && self.names_id(text);
-        let stamps = open.time.zip(around.entry.time);
-        let has_own_time = around.entry.grounds.time > Evidence::Default
-            && stamps.is_some_and(|(last, next)| last.0.abs_diff(next.0) > MESSAGE_GAP_MAX_NS)
-            && !join::continues(open.tail, text);
 
-        if has_own_envelope || has_own_id || has_own_time {
+        if has_own_envelope || has_own_id {
             Doubt::Strong
         } else if join::is_indented(text) || open.tail.takes(text) {
             Doubt::Slight

@@ -12,11 +12,14 @@ use needle_storage::model::origin::KEPT_IN_PLACE;
 use needle_storage::model::{ENVELOPE_SUFFIX, Value};
 
 use super::envelope::workload_of;
-use super::fields::{Field, FieldValue, flatten};
+use super::fields::{Field, FieldValue, fields_of_map, flatten};
 use super::pod_names::PodNames;
 use super::service_keys::{UNKNOWN_SERVICE, first_named};
+use super::stated_keys::StatedKeys;
 
 const POD_KEY: &str = "k8s.pod.name";
+/// Each pod gets a copy of the resource, so a larger resource takes no names from attributes.
+const COPIED_BYTES_MAX: usize = 4 << 10;
 
 /// What a resource says about the sender of its logs, beyond its standard keys.
 #[derive(Debug, Default)]
@@ -27,24 +30,24 @@ pub(super) struct Sender {
     service: Option<String>,
     /// Whether the attributes of a log may name the pod.
     lacks_pod: bool,
+    pub(super) keys: StatedKeys,
 }
 
 impl Sender {
     /// Reads the JSON of a resource.
     pub(super) fn of_resource(json: &str) -> Sender {
-        let mut fields = Vec::new();
-        if let Ok(Value::Map(members)) = Value::from_json(json) {
-            members.into_iter().for_each(|(key, value)| flatten(key, value, &mut fields));
-        }
+        let mut fields = fields_of_map(json);
         let is_of_sdk = fields.iter().any(|field| {
             field.key == "service.name" && field.value.as_str() != Some(UNKNOWN_SERVICE)
         });
         let pod = PodNames::of_labels(&fields);
         let service = service_in(&fields, pod.as_ref());
+        let keys = StatedKeys::of(fields.iter().map(|field| &*field.key));
+        let lacks_pod = pod.is_none() && !is_of_sdk && json.len() <= COPIED_BYTES_MAX;
 
         fields.retain(|field| field.object > 0);
         let nested = Some(PodNames::of_attributes(&fields)).filter(has_names);
-        Sender { nested, service, lacks_pod: pod.is_none() && !is_of_sdk }
+        Sender { nested, service, lacks_pod, keys }
     }
 
     /// Whether attributes or maps can add to the origin of a log of OTLP.

@@ -153,7 +153,7 @@ impl TextReader<'_> {
                 }
             }
             Parsed::Message(head) => {
-                let message = &text[head.end..];
+                let message = join::untagged(text, head.end);
                 entry.take_message(text, head, self.form, self.times, self.budget)?;
                 entry.take_outcome(message);
                 if join::is_rust_panic(text) {

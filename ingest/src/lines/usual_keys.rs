@@ -11,13 +11,15 @@ use needle_storage::model::{AttributesBuilder, ValueKind};
 
 use super::fields::{Field, FieldValue};
 use super::keys::{Role, role_of};
+use super::stated_keys::StatedKeys;
 use crate::ids::plain_bytes;
 use crate::members::for_each_member;
 
 const OF_EXCEPTIONS: [Convention; 3] = [EXCEPTION_TYPE, EXCEPTION_MESSAGE, STACK_TRACE];
 const OF_REQUESTS: [Convention; 6] = [METHOD, PATH, ROUTE, URL, STATUS, CUSTOMER];
 
-/// Returns the members of the staged maps that have a meaning, such as `res.statusCode`.
+/// Returns the members of the staged maps that have a meaning, such as `res.statusCode`, unless an
+/// attribute has that meaning.
 pub(super) fn members_with_meaning(attributes: &AttributesBuilder) -> Vec<Field<'static>> {
     let mut members = Vec::new();
     for (key, _, json) in attributes.staged().filter(|(_, kind, _)| *kind == ValueKind::Map) {
@@ -26,6 +28,11 @@ pub(super) fn members_with_meaning(attributes: &AttributesBuilder) -> Vec<Field<
                 members.push(Field::new(key.to_owned(), FieldValue::of(value)));
             }
         });
+    }
+    if !members.is_empty() {
+        let none = StatedKeys::default();
+        let hides = none.hidden_by(attributes.staged().map(|(key, ..)| key));
+        members.retain(|member| !hides(&member.key));
     }
     members
 }
@@ -51,5 +58,8 @@ pub(super) fn respelled_exception(attributes: &AttributesBuilder) -> Vec<Field<'
 }
 
 fn usual_key(convention: Convention, key: &str) -> Option<&'static str> {
+    // A logger may put the exception into its context: `context.exception.message`.
+    let key = key.rfind(".exception.").map_or(key, |dot| &key[dot + 1..]);
+    let key = if key == "exception.class" { "exception.type" } else { key };
     convention.keys().find(|usual| plain_bytes(usual).eq(plain_bytes(key)))
 }

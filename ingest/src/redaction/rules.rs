@@ -1,5 +1,6 @@
 //! Defines what is redacted, and counts it.
 
+use needle_storage::model::conventions::KUBERNETES;
 use regex::Regex;
 
 use super::keys::plain;
@@ -84,6 +85,14 @@ impl Redaction {
                 })?;
             rules.keys.push(key);
         }
+
+        // Ingest copies the names that shippers give a container to the keys of OpenTelemetry.
+        for name in KUBERNETES {
+            if name.of_shippers.iter().any(|key| rules.keys.contains(&plain(key))) {
+                rules.keys.push(plain(name.standard));
+            }
+        }
+
         for pattern in patterns {
             // TOML reads `\b` within double quotes as a backspace.
             if pattern.contains('\u{8}') {

@@ -89,11 +89,11 @@ impl<'a> ErrorText<'a> {
         StackTrace::of(self.stack).or_else(of_message)
     }
 
-    /// The type of the exception, or of its first cause.
+    /// The type of the exception, or of its first cause. A stack without frames may name it too.
     pub fn exception_type(&self) -> Option<&'a str> {
         let (trace, stated) = (self.trace(), Some(self.kind).filter(|kind| !kind.is_empty()));
         let of_cause = trace.and_then(StackTrace::cause).and_then(StackTrace::exception_type);
-        of_cause.or(stated).or_else(|| trace?.exception_type())
+        of_cause.or(stated).or_else(|| trace.unwrap_or(StackTrace(self.stack)).exception_type())
     }
 
     /// The error code, unless a text has it already.

@@ -30,9 +30,9 @@ pub(crate) fn decoded(line: &str) -> Option<String> {
     (plain.len() != line.len()).then(|| plain.into_owned())
 }
 
-/// Decodes the escapes of JSON (RFC 8259, section 7), and the `\x1b` of Go's `strconv.Quote`. An
+/// Decodes the escapes of JSON (RFC 8259, section 7), and the `\x1b` and `\'` of Go and Python. An
 /// invalid escape stays as it is.
-pub(crate) fn unescape(mut text: &str) -> String {
+pub fn unescape(mut text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     while let Some((before, escape)) = text.split_once('\\') {
         let (character, bytes) = first_escape(escape).unwrap_or(('\\', 0));
@@ -52,7 +52,7 @@ fn first_escape(text: &str) -> Option<(char, usize)> {
         b'n' => ('\n', 1),
         b'r' => ('\r', 1),
         b't' => ('\t', 1),
-        byte @ (b'"' | b'/' | b'\\') => (char::from(byte), 1),
+        byte @ (b'"' | b'\'' | b'/' | b'\\') => (char::from(byte), 1),
         b'x' => (char::from_u32(hex(1, 3)?.into()).filter(char::is_ascii)?, 3),
         b'u' => {
             let second = hex(7, 11).filter(|_| text.get(5..7) == Some("\\u"));

@@ -40,6 +40,7 @@ pub use column_specs::{
 };
 pub(crate) use column_specs::{EXCEPTION_PREFIX, time_type};
 pub use coverage::{Coverage, CoveredTime, ReadError, SHARD_FAILURE};
+pub use escapes::unescape;
 pub use excluded_records::ExcludedRecords;
 pub use field_stats::FieldCounts;
 pub(crate) use ids::IdField;

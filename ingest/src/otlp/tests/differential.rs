@@ -290,6 +290,16 @@ fn text_of(text: &str) -> Option<String> {
     Some(text.to_owned()).filter(|text| !text.is_empty())
 }
 
+/// The members of a map, under dotted keys.
+fn members(prefix: &str, value: Value) -> Attributes {
+    let Value::Map(entries) = value else { return Vec::new() };
+    let flat = |(key, value)| match &value {
+        Value::Map(inner) if !inner.is_empty() => members(&format!("{prefix}{key}."), value),
+        _ => vec![(format!("{prefix}{key}"), value)],
+    };
+    entries.into_iter().flat_map(flat).collect()
+}
+
 fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
     let mut expected = Vec::new();
     for group in &request.resource_logs {
@@ -312,7 +322,10 @@ fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
                     span_id: SpanId::from_bytes(&log.span_id),
                     request_ids: vec![],
                     service: service.clone(),
-                    attributes: by_key(distinct(&entries_of(&log.attributes))),
+                    attributes: by_key(distinct(
+                        &[members("", value_of(log.body.as_ref())), entries_of(&log.attributes)]
+                            .concat(),
+                    )),
                     resource: resource.clone().into(),
                     scope: scope_of(scope.scope.as_ref(), &scope.schema_url).into(),
                     flags: log.flags,
@@ -336,6 +349,7 @@ fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
                     severity_text: text_of(&log.severity_text),
                     event_name: text_of(&log.event_name),
                     app_line: None,
+                    message_place: Some(String::new()),
                     body: log.body.as_ref().map(|body| value_of(Some(body))),
                 }));
             }

@@ -20,21 +20,27 @@ type Object<'t> = BTreeMap<String, &'t RawValue>;
 /// A time and a level with the names around them, or a date with its time.
 static HEAD: LazyLock<Regex> = LazyLock::new(|| {
     let date = r"(?:\d{4}[-/]\d\d[-/]\d\d[T ]|[A-Z][a-z]{2} +\d+ )";
-    let clock = r"\d\d:\d\d:\d\d[!-~]*(?: (?:UTC|[+-]\d\d:?\d\d)\]?)?[ \t]+";
-    let level = format!(r"(?:(?:{LEVELS})\]?|\[(?i:{LEVELS}) *\]):?[ \t]+");
+    let clock = r"\d\d:\d\d:\d\d(?:[.,]\d+)?(?: ?(?:Z|UTC|[+-]\d\d:?\d\d))?\]?";
+    let level = format!(r"(?:(?:\w+\.)?(?:{LEVELS})\]?|\[(?i:{LEVELS}) *\])");
     let brackets = r"\[[ -\\^-~]{0,80}\]:?";
     let logger = r"[A-Za-z_][\w/-]*(?:\.[\w$-]+)+(?:[#:]\d+)?:?";
     let before = format!(r"(?:(?:\d+|{brackets}|- [\w.]+|[-|])[ \t]+)*");
     let after = format!(r"(?:(?:\d+ ---|{brackets}|{logger})[ \t]+)*(?:(?:\w+ +)?[-:|] +)?");
+    let spaced = format!(r":?[ \t]+{before}{level}:?[ \t]+{after}");
+    let packed = format!(r"[:|]{level}[:|](?:{logger}[:|])?");
+    let stream = r":?[ \t]+(?:std(?:out|err) F )?";
     let klog = r"[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [!-~]+\] ";
-    let head = format!(r"\[?{date}?{clock}{before}{level}{after}|\[?{date}{clock}|{klog}");
+    let head = format!(r"\[?{date}?{clock}(?:{spaced}|{packed})|\[?{date}{clock}{stream}|{klog}");
     Regex::new(&format!("(?-u:^(?:{head}))")).expect("a constant expression")
 });
 
-/// The pairs of logfmt up to the value of the message.
+/// The pairs of logfmt up to the value of the message. Without a time or a level, they are a
+/// message.
 static PAIRS: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r#"^(?:[a-z_.]+=(?:"(?:[^"\\]|\\.)*"|[^ "]*) )+(?:msg|message)="#)
-        .expect("a constant expression")
+    let value = r#"=(?:"(?:[^"\\]|\\.)*"|[^ "]*) "#;
+    let own = "(?:t|ts|time|timestamp|level|lvl)";
+    let pairs = format!("^(?:[a-z_.]+{value})*{own}{value}(?:[a-z_.]+{value})*(?:msg|message)=");
+    Regex::new(&pairs).expect("a constant expression")
 });
 
 /// Returns the message within a body, or else the body.
@@ -46,11 +52,9 @@ pub fn infer(body: &str) -> Cow<'_, str> {
 }
 
 fn of_line(line: &str) -> Cow<'_, str> {
-    let found = if line.starts_with('{') { of_json(line) } else { of_pairs(line) };
-    if let Some(message) = found {
-        return Cow::Owned(message);
-    }
-    Cow::Borrowed(HEAD.find(line).map_or(line, |head| line[head.end()..].trim_end()))
+    let text = HEAD.find(line).map_or(line, |head| line[head.end()..].trim_end());
+    let found = if text.trim_start().starts_with('{') { of_json(text) } else { of_pairs(text) };
+    found.map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
 /// Returns the message of an object, with the lines that were joined to it.
@@ -62,7 +66,8 @@ fn of_json(text: &str) -> Option<String> {
         lines.push(message_in(&object)?.trim_end().to_owned());
         end = objects.byte_offset();
     }
-    if lines.is_empty() {
+    let is_in_sentence = text[end..].lines().next().is_some_and(|rest| !rest.trim().is_empty());
+    if lines.is_empty() || is_in_sentence {
         return None;
     }
 
@@ -123,6 +128,10 @@ mod tests {
             "2026-12-01T10:00:00.123Z  INFO 7 --- [shop] [   exec-1] c.s.Pay    : not paid",
             "2026-12-01 10:00:00,123 - shop.pay - WARNING - not paid",
             "2026/12/01 10:00:00 \u{1b}[31mnot paid\u{1b}[0m",
+            "2026-12-01 10:00:00,123:WARNING:not paid",
+            "2026-12-01 10:00:00.1234|INFO|Shop.Cart|not paid",
+            "[2026-12-01 10:00:00] local.ERROR: not paid",
+            r#"2026-12-01T10:00:00.123Z stdout F {"msg":"not paid"}"#,
             "E1201 10:00:00.123456       1 pay.go:7] not paid",
         ] {
             assert_eq!(infer(line), "not paid", "{line}");
@@ -132,7 +141,15 @@ mod tests {
 
     #[test]
     fn any_other_body_is_its_message() {
-        for body in ["", "14:30:00 is the new time", "ERROR: full", "{user} paid", r#"{"a":"b"}"#] {
+        for body in [
+            "",
+            "14:30:00 is the new time",
+            "ERROR: full",
+            "{user} paid",
+            r#"{"a":"b"}"#,
+            "user=bob msg=hello",
+            r#"{"message":"Not Found"} was returned"#,
+        ] {
             assert_eq!(infer(body), body);
         }
     }

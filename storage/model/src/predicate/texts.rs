@@ -1,8 +1,8 @@
 //! Lists the texts of a record that word searches cover.
 //!
 //! A log has its body and its line both as they were written and decoded, so `KeyError` finds
-//! `"Traceback\nKeyError"`. A log without the place of its message has them only as written, because
-//! the index of its shard has no other words.
+//! `"Traceback\nKeyError"`. A log without the place of its message has them only as written,
+//! because the index of its shard has no other words.
 
 use std::borrow::Cow;
 

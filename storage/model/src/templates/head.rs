@@ -41,14 +41,14 @@ pub fn short_message(record: &CommonFields, message: &str) -> String {
     head.map_or(text, |head| &text[head.end()..]).to_owned()
 }
 
-/// Whether a head is only a time that the message speaks about: `14:30:00 is the new time`.
+/// Whether a head is only a time of day that the message speaks about: `14:30:00 is the new time`.
 fn is_other_time(head: &str, record: &CommonFields) -> bool {
-    let has_level = LEVELS.split('|').any(|level| head.to_ascii_uppercase().contains(level));
+    let is_clock = head.trim_end().len() == "14:30:00".len();
     let mut parts = head.split(':').skip(1).map_while(|part| part.get(..2)?.parse::<u64>().ok());
     let Some((minute, second)) = parts.next().zip(parts.next()) else { return false };
 
     // Time zones differ by quarters of an hour.
-    !has_level && (minute * 60 + second) % 900 != record.time.0 / 1_000_000_000 % 900
+    is_clock && (minute * 60 + second) % 900 != record.time.0 / 1_000_000_000 % 900
 }
 
 /// A message without the ids at its start: `[req-7 ann] text`, `10:00:00 INFO TraceID: 7 text`.
