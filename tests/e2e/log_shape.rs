@@ -192,6 +192,16 @@ fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
 }
 
 #[test]
+fn no_origin_is_copied_out_of_a_redacted_attribute() {
+    let (_folder, server) = configured("redact_keys = ['kubernetes']");
+    for severity in [0, 9] {
+        let attributes = json!({"kubernetes": {"pod_name": "hunter2"}});
+        send(&server, "unknown_service", severity, &json!("up"), &attributes);
+    }
+    assert_eq!(server.search("up -*:hunter2").len(), 2);
+}
+
+#[test]
 fn a_message_is_redacted_with_its_body() {
     let (_folder, server) =
         configured("redact = ['email', 'secret']\nredact_keys = ['kubernetes.pod_name']");

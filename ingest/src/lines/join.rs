@@ -105,22 +105,29 @@ pub(super) fn closes_string(line: &str) -> bool {
 }
 
 /// Whether a line is a part of a stack trace, as it or the following lines show. The name of an
-/// exception and its indented details are one only before a frame.
+/// exception and its details are one only before a frame.
 pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l str>) -> bool {
     const DETAIL_LINES_MAX: usize = 8;
-    let mut indented = following.take(DETAIL_LINES_MAX).take_while(|it| is_indented(it)).peekable();
+    let has_details = names_error(line);
+    let is_own = |it: &str| {
+        names_error(it) || it.starts_with(TRACEBACK) || !it.starts_with(char::is_alphabetic)
+    };
+    let details = following.take(DETAIL_LINES_MAX);
+    let mut details =
+        details.take_while(|it| is_indented(it) || has_details && !is_own(it)).peekable();
 
     // A frame of Go is a function, and its file on the next line.
     let is_go_file = |line: &str| line.starts_with('\t') && line.contains(".go:");
-    let is_go_frame = is_go_file(line) || indented.peek().is_some_and(|next| is_go_file(next));
-    let precedes_frame = (names_error(line) || is_indented(line)) && indented.any(is_of_stack);
+    let is_go_frame = is_go_file(line) || details.peek().is_some_and(|next| is_go_file(next));
+    let precedes_frame = details.any(is_of_stack);
     !line.contains('\n')
         && (is_of_trace(line) && !is_exception(line) || is_go_frame || precedes_frame)
 }
 
 /// Whether a line begins another stack trace, below a record that is nothing but one.
 pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
-    tail.stage == Stage::Thrown && !tail.is_trace && is_exception(first) && is_exception(line)
+    let begins = |line: &str| line == TRACEBACK || is_exception(line);
+    tail.stage == Stage::Thrown && !tail.is_trace && begins(first) && begins(line)
 }
 
 /// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.

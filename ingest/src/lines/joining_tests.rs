@@ -122,11 +122,18 @@ fn a_stamp_in_whole_seconds_means_any_moment_of_that_second() {
 #[test]
 fn the_frames_below_an_event_show_that_it_is_of_a_stack_trace() {
     assert_eq!(lengths([events(&[FAILED, THROWN, "  Detail: Key exists.", FRAME])]), [4]);
+    assert_eq!(lengths([events(&[FAILED, THROWN, "second line", FRAME])]), [4]);
     assert_eq!(lengths([events(&[FAILED, "shop/pay.Charge", "\t/app/pay/pay.go:40"])]), [3]);
 }
 
 #[test]
 fn a_stack_trace_joins_no_other_one_and_no_object_that_reports_no_problem() {
+    let python = "Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 4\n";
+    assert_eq!(logs(&python.repeat(2)).len(), 2);
+    one(&format!(
+        "{python}\nDuring handling of the above exception, another occurred:\n\n{python}"
+    ));
+
     let lines = [r#"{"level":"info","msg":"ok"}"#, THROWN, FRAME, THROWN, FRAME];
     for way in &WAYS {
         assert_eq!(

@@ -89,8 +89,7 @@ impl LineReader<'_> {
     pub(super) fn gather(&mut self, mut message: Message<'_>, line: &str) {
         message.origin = self.rows.origin().clone();
         if message.kind == Kind::Body {
-            let lacks_service = self.rows.lacks_service(&message.origin);
-            let names = message.origin.sender().names(&message.entry.fields, lacks_service);
+            let names = self.rows.names_in_attributes(&message.entry.fields);
             message.known_pod = names.map(Box::new);
         }
         let service = message.entry.service.as_deref().unwrap_or_default();

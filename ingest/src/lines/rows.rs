@@ -253,9 +253,18 @@ impl<'d> LogAppender<'d> {
     }
 
     /// Whether neither an origin nor the request names the service.
-    pub(super) fn lacks_service(&self, origin: &Origin) -> bool {
+    fn lacks_service(&self, origin: &Origin) -> bool {
         let service = origin.service.as_deref().or(self.default_service);
         service.is_none_or(|name| name.is_empty() || name == UNKNOWN_SERVICE)
+    }
+
+    /// Returns the pod and the service that the attributes of an OTLP log name. Nothing is copied
+    /// out of attributes that redaction hides.
+    pub(super) fn names_in_attributes(&self, fields: &[Field<'_>]) -> Option<PodNames<'static>> {
+        if self.decoder.settings.policy.redaction.hides_pods {
+            return None;
+        }
+        self.origin.sender().names(fields, self.lacks_service(&self.origin))
     }
 
     /// Gives the next row of OTLP the pod and the service that its staged attributes name.
@@ -270,7 +279,7 @@ impl<'d> LogAppender<'d> {
             ValueKind::Map => Some(Field::new(key, FieldValue::of(Value::from_text(kind, text)))),
             _ => None,
         }));
-        let pod = self.origin.sender().names(&fields, lacks_service).unwrap_or_default();
+        let pod = self.names_in_attributes(&fields).unwrap_or_default();
 
         // This also removes the names of the row before.
         self.use_origin(&self.origin.clone(), &Vec::from_iter(pod.names()));

@@ -3,7 +3,7 @@
 use needle_storage::model::conventions::KUBERNETES;
 use regex::Regex;
 
-use super::keys::plain;
+use super::keys::{is_listed, plain};
 
 /// Why a value is replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +59,8 @@ pub struct Redaction {
     pub(super) secrets: bool,
     /// In their plain form.
     pub(super) keys: Vec<String>,
+    /// Whether they cover the name of a pod in the object of a shipper.
+    pub(crate) hides_pods: bool,
     pub(super) patterns: Vec<Regex>,
 }
 
@@ -85,6 +87,8 @@ impl Redaction {
                 })?;
             rules.keys.push(key);
         }
+
+        rules.hides_pods = is_listed("kubernetes.pod_name", &rules.keys);
 
         // Ingest copies the names that shippers give a container to the keys of OpenTelemetry.
         for name in KUBERNETES {

@@ -19,12 +19,14 @@ static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
 
 /// A head without ids: times and levels, a process between them, and a logger after them.
 static PLAIN_HEAD: LazyLock<Regex> = LazyLock::new(|| {
-    let time = r"\[?(?:\d{4}[-/]\d\d[-/]\d\d[T ]|[A-Z][a-z]{2} +\d+ )?\d\d:\d\d:\d\d[!-~]*";
+    let date = r"(?:\d{4}[-/]\d\d[-/]\d\d[T ]|[A-Z][a-z]{2} +\d+ )?";
+    let time = format!(r"\[?{date}\d\d:\d\d:\d\d(?:[!-@\[\]Z|]|UTC)*");
     // `Error reading` begins a sentence.
     let level = format!(r"(?:{LEVELS}|(?i:{LEVELS}):|\[(?i:{LEVELS})\]:?)");
     let logger = r"[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?";
     let part = format!(r"{time}[ \t]+\[?\d+\]?[ \t]+{level}|{time}|{level}");
-    Regex::new(&format!(r"(?-u:^(?:(?:{part})[ \t]+)+(?:{logger}[ \t]+)?)"))
+    let packed = format!(r"{time}(?:{LEVELS})[:|\]] *(?:{logger}[:|])?");
+    Regex::new(&format!(r"(?-u:^(?:{packed}|(?:(?:{part})[ \t]+)+(?:{logger}[ \t]+)?))"))
         .expect("a constant expression")
 });
 
@@ -103,6 +105,8 @@ mod tests {
             ("2020-05-06 12:00:00.123 25746 INFO nova.wsgi started", "started"),
             (r#"{"id":"req-1f3a","state":"not paid"}"#, r#"{"id":"req-1f3a","state":"not paid"}"#),
             ("14:31:00 is the new time", "14:31:00 is the new time"),
+            ("2020-05-06 12:00:00,123:WARNING:not paid", "not paid"),
+            ("2020-05-06 12:00:00.1234|INFO|Shop.Cart|not paid", "not paid"),
             ("[warn] disk full", "disk full"),
             ("May  6 12:00:00 12 items reserved", "12 items reserved"),
             ("[req-1f3a - -] 12 items reserved", "12 items reserved"),

@@ -167,10 +167,7 @@ function Item({
         record={item.record}
         words={words}
         fields={fields}
-        color={colorOf(
-          `${shortMessage(item.record)} ${item.record.service}`,
-          highlights,
-        )}
+        color={colorOf(`${shortMessage(item.record)} ${item.record.service}`, highlights)}
         // The arrow keys lead from the newest record to the others.
         isStop={isLast || isOpen}
         isOpen={isOpen}
