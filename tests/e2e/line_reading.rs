@@ -52,7 +52,7 @@ fn a_key_that_gave_the_time_the_level_or_the_service_is_found_by_its_name_and_va
         .iter()
         .map(|(key, value)| format!("{}\n", json!({*key: value, "msg": "x"})))
         .collect();
-    let path = "/api/v1/logs?timezone=Europe/Berlin&resource.k8s.pod.name=cart-0";
+    let path = "/api/v1/logs?timezone=Europe/Berlin&resource.k8s.pod.name=shop-0";
     server.post(path, "application/json", lines).expect(200);
     for _ in ["in memory", "in a shard"] {
         for (key, value) in &fields {

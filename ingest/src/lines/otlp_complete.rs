@@ -1,6 +1,8 @@
 //! Reads a log of OTLP that is one whole record: it has a severity or an event name, or its body is
 //! no line. Its body may still have a message and fields. What OTLP states wins over them.
 
+use std::collections::HashSet;
+
 use needle_storage::model::colours::{without_colours, without_text_colours};
 use needle_storage::model::{ORIGINAL_KEY, ValueKind};
 
@@ -112,6 +114,8 @@ impl LineReader<'_> {
         // The body must not hide what the attributes and the resource state, or change the origin.
         let staged = self.rows.builder.staged_attributes().staged();
         let stated = Vec::from_iter(staged.map(|(key, _, text)| Field::text(key, text)));
+        let keys: HashSet<&str> = stated.iter().map(|field| &*field.key).collect();
+        fields.retain(|field| !keys.contains(&*field.key));
         let hides = self.rows.origin().sender().keys.hidden_by(stated.iter().map(|it| &*it.key));
         for field in fields.iter_mut().filter(move |field| hides(&field.key)) {
             field.key.to_mut().push_str("_extracted");

@@ -300,6 +300,19 @@ fn members(prefix: &str, value: Value) -> Attributes {
     entries.into_iter().flat_map(flat).collect()
 }
 
+/// The attributes of a log, and the members of its body with other keys.
+fn attributes_of_log(log: &LogRecord, resource: &Attributes) -> Attributes {
+    let has = |all: &Attributes, key: &String| all.iter().any(|(own, _)| own == key);
+    let sent = entries_of(&log.attributes);
+    let of_resource = members("", Value::Map(resource.clone()));
+    let mut of_body = members("", value_of(log.body.as_ref()));
+    of_body.retain(|(key, _)| !has(&sent, key));
+    for (key, _) in of_body.iter_mut().filter(|(key, _)| has(&of_resource, key)) {
+        key.push_str("_extracted");
+    }
+    by_key(distinct(&[of_body, sent].concat()))
+}
+
 fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
     let mut expected = Vec::new();
     for group in &request.resource_logs {
@@ -322,10 +335,7 @@ fn expected_logs(request: &ExportLogsServiceRequest) -> Vec<Record> {
                     span_id: SpanId::from_bytes(&log.span_id),
                     request_ids: vec![],
                     service: service.clone(),
-                    attributes: by_key(distinct(
-                        &[members("", value_of(log.body.as_ref())), entries_of(&log.attributes)]
-                            .concat(),
-                    )),
+                    attributes: attributes_of_log(log, &resource),
                     resource: resource.clone().into(),
                     scope: scope_of(scope.scope.as_ref(), &scope.schema_url).into(),
                     flags: log.flags,
