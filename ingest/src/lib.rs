@@ -35,7 +35,9 @@ mod validate;
 pub use body::MayStayOpen;
 pub use formats::{Preview, Previewer, decoder};
 pub use line_formats::LineFormat;
-pub use lines::{Charset, CutLine, LineCutter, TextDecoder, TextNotice, workload_of};
+pub use lines::{
+    Charset, CutLine, LineCutter, TextDecoder, TextNotice, message_of_body, workload_of,
+};
 pub use notes::ClientAddress;
 pub use policy::{DropRule, PolicyOutcome, StoragePolicy};
 pub use redaction::{Redaction, RedactionCounts};

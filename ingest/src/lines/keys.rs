@@ -8,9 +8,8 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use needle_storage::model::message::{MESSAGE_KEYS, WRAPPERS};
-
 use super::evidence::Evidence;
+use super::message_keys::{MESSAGE_KEYS, WRAPPERS};
 use super::service_keys::{Place, keys_in};
 
 /// What a key can say.

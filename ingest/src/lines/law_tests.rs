@@ -16,6 +16,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::charset::text_of;
+use super::message_of_body;
 use super::property_tests::{LAYOUTS, fill};
 use super::tests::ways::{Sent, WAYS, Way};
 use super::tests::{ARRIVAL, DECODER, attribute, log_files, logs_of, request};
@@ -23,6 +24,7 @@ use crate::decode::Decoder;
 use crate::notes::note_result;
 use crate::parse_warnings::ParseWarnings;
 use crate::settings::IngestSettings;
+use crate::severity::severity_of_word;
 use crate::sources::SOURCES;
 
 /// What all ways must agree on.
@@ -246,6 +248,40 @@ fn each_public_log_comes_back_and_gives_the_same_records_by_every_way_in() {
     for folder in ["log_forms", "lnav_logs"] {
         assert!(assert_laws(&data.join(folder)) > 20, "{folder}");
     }
+}
+
+#[test]
+fn a_body_without_a_place_has_the_message_of_a_new_log() {
+    // A row needs the header of its table. A name before a colon may be a logger.
+    const NEED_OTHER_LINES: [&str; 5] =
+        ["csv.csv", "iis.log", "zeek.log", "ids-in-text.log", "expected.json"];
+    let way = Way::named("Collector, JSON");
+    let mut wrong = Vec::new();
+    let mut count = 0;
+    for path in log_files(Path::new("../tests/samples/log_forms")) {
+        if NEED_OTHER_LINES.iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
+        let file = File::read(&std::fs::read(&path).unwrap());
+        if file.logs.is_empty() {
+            continue;
+        }
+        for log in logs_of(&DECODER.decode(&way.request(&file.sent("a", way))).unwrap()) {
+            let body = log.body.as_ref().unwrap().text();
+            let found = without_blank_lines(&message_of_body(&body));
+            let expected = without_blank_lines(&log.message().unwrap());
+            count += 1;
+
+            // A message may begin with a level.
+            let kept = found.strip_suffix(&expected).map(|it| it.trim_end_matches([':', ' ']));
+            if kept.is_none_or(|kept| !kept.is_empty() && severity_of_word(kept).is_none()) {
+                let name = path.file_name().unwrap().display();
+                wrong.push(format!("{name}: {found:.150?} for {expected:.100?}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(count > 200, "{count}");
 }
 
 #[test]

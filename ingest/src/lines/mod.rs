@@ -42,6 +42,7 @@ mod key_choice;
 mod keys;
 mod kind;
 mod message;
+mod message_keys;
 mod messages;
 mod open_end;
 mod opening;
@@ -68,6 +69,7 @@ mod span_rows;
 mod splitter;
 mod starts;
 mod stated_keys;
+mod stored_body;
 mod text;
 mod unordered;
 mod usual_keys;
@@ -88,6 +90,7 @@ pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
 pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
 pub(crate) use span_rows::SpanAppender;
+pub use stored_body::message_of_body;
 
 #[cfg(test)]
 mod evidence_tests;

@@ -10,7 +10,7 @@ use arrow::array::{
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
 use needle_storage::model::colours::without_colours;
-use needle_storage::model::message::{infer, place_of, place_within};
+use needle_storage::model::message::{place_of, place_within};
 use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
@@ -20,6 +20,7 @@ use super::shapes::KeyLines;
 use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
 use crate::ids::IdFinder;
+use crate::lines::message_of_body;
 
 /// Their texts are letters for kinds, ids, or places.
 const NOT_REDACTED: [&str; 4] =
@@ -217,7 +218,7 @@ impl<'a> BatchPass<'a> {
             // text that the body has lost.
             Some(body) => {
                 place_within(body, redacted.as_deref().unwrap_or(&message)).or_else(|| {
-                    let left = infer(body);
+                    let left = message_of_body(body);
                     Some(place_of(
                         body,
                         self.redactor.text(&left, context).as_deref().unwrap_or(&left),

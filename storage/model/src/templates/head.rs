@@ -8,8 +8,7 @@ use regex::Regex;
 
 use crate::CommonFields;
 
-pub(crate) const LEVELS: &str =
-    "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
+const LEVELS: &str = "TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|SEVERE|CRIT|CRITICAL";
 
 /// A time, a date, a level, or a logger with its line.
 static FIRST_WORD: LazyLock<Regex> = LazyLock::new(|| {
@@ -23,11 +22,16 @@ static PLAIN_HEAD: LazyLock<Regex> = LazyLock::new(|| {
     let time = format!(r"\[?{date}\d\d:\d\d:\d\d(?:[!-@\[\]Z|]|UTC)*");
     // `Error reading` begins a sentence.
     let level = format!(r"(?:{LEVELS}|(?i:{LEVELS}):|\[(?i:{LEVELS})\]:?)");
-    let logger = r"[A-Za-z_][\w-]*(?:\.[\w$-]+)+(?:#\d+)?:?";
-    let part = format!(r"{time}[ \t]+\[?\d+\]?[ \t]+{level}|{time}|{level}");
-    let packed = format!(r"{time}(?:{LEVELS})[:|\]] *(?:{logger}[:|])?");
-    Regex::new(&format!(r"(?-u:^(?:{packed}|(?:(?:{part})[ \t]+)+(?:{logger}[ \t]+)?))"))
-        .expect("a constant expression")
+    let name = r"[A-Za-z_][\w-]*(?:\.[\w$-]+)+";
+    let packed = format!(r"{time}(?:{LEVELS})[:|\]] *(?:{name}(?:#\d+)?[:|])?");
+    let with_process = format!(r"{time}[ \t]+\[?\d+\]?[ \t]+{level}[ \t]+");
+
+    // A file or a host also has dots. A logger has a mark, is a class, or follows a process.
+    let class = r"(?:[a-z]\w*\.)+[A-Z][\w$]*";
+    let logger = format!(r"(?:{name}(?:#\d+:?|:|[ \t]+[-:|])|{class})[ \t]+");
+    let spaced = format!(r"(?:(?:{time}|{level})[ \t]+)+(?:{logger})?");
+    let forms = format!(r"{packed}|{with_process}(?:{logger}|{name}[ \t]+)?|{spaced}");
+    Regex::new(&format!("(?-u:^(?:{forms}))")).expect("a constant expression")
 });
 
 /// Of a head before its ids.
@@ -108,6 +112,11 @@ mod tests {
             ("2020-05-06 12:00:00,123:WARNING:not paid", "not paid"),
             ("2020-05-06 12:00:00.1234|INFO|Shop.Cart|not paid", "not paid"),
             ("[warn] disk full", "disk full"),
+            ("WARN config.yaml not found", "config.yaml not found"),
+            ("2020-05-06 12:00:00 WARN db.shop.example is down", "db.shop.example is down"),
+            ("WARN shop.cart: not paid", "not paid"),
+            ("WARN shop.cart - not paid", "not paid"),
+            ("WARN com.shop.Cart not paid", "not paid"),
             ("May  6 12:00:00 12 items reserved", "12 items reserved"),
             ("[req-1f3a - -] 12 items reserved", "12 items reserved"),
             ("SpanID: 00f067aa0ba902b7 [get] found", "[get] found"),

@@ -9,7 +9,6 @@
 mod head;
 mod mask;
 
-pub(crate) use head::LEVELS;
 pub use head::{short_message, without_head};
 pub use mask::{mask, operation_of};
 

@@ -12,19 +12,29 @@
 //! | `\8,11`, `\24,` | the same, with the escapes of JSON decoded |
 //! | `=not paid` | this text |
 //!
-//! The logs of shard format 6 and before have no place. Their message is [inferred](infer).
-
-mod inferred;
-mod keys;
+//! The logs of shard format 6 and before have no place. The [line reader](set_line_reader) of
+//! ingest finds their message each time that a query asks for it.
 
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
-pub use self::inferred::infer;
-pub use self::keys::{MESSAGE_KEYS, WRAPPERS};
 use crate::escapes::unescape;
 
 /// The place of a message that is the body.
 pub const WHOLE_BODY: &str = "";
+
+/// Returns the message within a body, or else the body.
+pub type LineReader = fn(&str) -> Cow<'_, str>;
+
+static LINE_READER: OnceLock<LineReader> = OnceLock::new();
+
+/// Sets the reader for logs without a place. Until then, their message is their body.
+///
+/// The reader is a part of ingest, which depends on this crate. So the program sets it when it
+/// starts. Further calls have no effect.
+pub fn set_line_reader(reader: LineReader) {
+    LINE_READER.get_or_init(|| reader);
+}
 
 /// Returns the place of a message, or else its text.
 pub fn place_of(body: &str, message: &str) -> String {
@@ -56,7 +66,7 @@ fn range_of(body: &str, part: &str) -> Option<String> {
 pub(crate) fn of<'t>(body: &'t str, place: Option<&'t str>) -> Cow<'t, str> {
     match place {
         Some(place) => inner(body, place).unwrap_or(Cow::Borrowed(body)),
-        None => infer(body),
+        None => LINE_READER.get().map_or(Cow::Borrowed(body), |read| read(body)),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lists the keys under which loggers write a message. Their case does not matter.
 
 /// The keys of a message, by priority.
-pub const MESSAGE_KEYS: &[&str] = &[
+pub(super) const MESSAGE_KEYS: &[&str] = &[
     "message",
     "msg",
     "body",
@@ -38,7 +38,7 @@ pub const MESSAGE_KEYS: &[&str] = &[
 ];
 
 /// Objects that hold the fields of the record itself.
-pub const WRAPPERS: &[&str] = &[
+pub(super) const WRAPPERS: &[&str] = &[
     "@fields",
     "fields",
     "record",
