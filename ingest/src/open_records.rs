@@ -8,9 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arrow::array::RecordBatch;
-use needle_storage::model::{
-    CONTINUES_KEY, RecordsView, STACK_TRACE_KEY, Signal, TraceId, UnixNanos,
-};
+use needle_storage::model::{RecordsView, STACK_TRACE_KEY, Signal, TraceId, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 /// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
@@ -31,6 +29,10 @@ pub(crate) struct Tail {
     pub(crate) is_trace: bool,
     /// The next line says what this one announced.
     pub(crate) takes_next: bool,
+    /// Its stack trace names the error before the frames, as those of Go and PHP do.
+    pub(crate) is_error_named: bool,
+    /// Its last line is a frame.
+    pub(crate) ends_with_frame: bool,
     pub(crate) stage: Stage,
 }
 
@@ -61,12 +63,14 @@ pub(crate) struct StoredEnd {
 }
 
 /// A row to which the next request may add lines.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct OpenRow {
     /// The key of its source.
     pub(crate) source: u64,
     pub(crate) row: usize,
     pub(crate) end: StoredEnd,
+    /// The text of the record that it continues.
+    pub(crate) earlier_text: Option<String>,
 }
 
 /// What a continuation takes from the record before it.
@@ -84,12 +88,17 @@ pub(crate) struct EarlierPart {
 }
 
 impl EarlierPart {
-    fn of(view: &RecordsView<'_>, open: OpenRow, arrival: UnixNanos) -> EarlierPart {
-        let OpenRow { row, end, .. } = open;
-        let attribute = |wanted| view.attributes(row).find(|(key, _)| *key == wanted);
-        let whole = attribute(CONTINUES_KEY).and_then(|_| attribute(STACK_TRACE_KEY));
-        let text =
-            whole.map(|(_, value)| value.text()).or_else(|| view.message(row)).unwrap_or_default();
+    fn of(view: &RecordsView<'_>, open: &OpenRow, arrival: UnixNanos) -> EarlierPart {
+        let row = open.row;
+        let message = view.message(row).unwrap_or_default();
+        let text = match &open.earlier_text {
+            None => message,
+            // Redaction has seen the lines of a stack trace together.
+            Some(earlier) => match view.attributes(row).find(|(key, _)| *key == STACK_TRACE_KEY) {
+                Some((_, whole)) => whole.text(),
+                None => whole_text(earlier, &message).into(),
+            },
+        };
         EarlierPart {
             time: view.time(row).0,
             service: view.service(row).to_owned(),
@@ -97,9 +106,13 @@ impl EarlierPart {
             span_id: view.span_id(row).map(|id| id.0),
             request_ids: view.request_ids(row).map(str::to_owned).collect(),
             text: text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
-            end,
+            end: open.end,
             arrival: arrival.0,
         }
+    }
+
+    pub(crate) fn first_line(&self) -> &str {
+        self.text.lines().next().unwrap_or_default()
     }
 
     /// Whether a text is one of its request ids, or its trace id.
@@ -116,6 +129,12 @@ impl EarlierPart {
     fn is_recent(&self, now: UnixNanos) -> bool {
         now.0.saturating_sub(self.arrival) <= AGE_MAX_NS
     }
+}
+
+/// Puts the message of a continuation behind the text before it. Either may be empty.
+pub(crate) fn whole_text(earlier: &str, message: &str) -> String {
+    let separator = if earlier.is_empty() || message.is_empty() { "" } else { "\n" };
+    [earlier, separator, message].concat()
 }
 
 /// The last records of the sources that have sent to this node.
@@ -158,7 +177,7 @@ impl OpenRecords {
             return Replaced::default();
         }
         let view = records.map(|records| RecordsView::new(Signal::Logs, records));
-        let part = |open: &OpenRow| view.as_ref().map(|view| EarlierPart::of(view, *open, arrival));
+        let part = |open: &OpenRow| view.as_ref().map(|view| EarlierPart::of(view, open, arrival));
         let parts = Vec::from_iter(rows.iter().map(|open| (open.source, part(open))));
         let mut known = self.lock();
         known.make_room(arrival);

@@ -10,6 +10,7 @@ use std::ops::Range;
 use needle_storage::model::colours::colour_codes;
 
 use super::carrier::source_names;
+use super::envelope;
 use super::fields::Field;
 use super::kind::Kind;
 use super::messages::Message;
@@ -93,7 +94,9 @@ impl<'t> Input<'t> {
         let keeps_break =
             matches!(message.kind, Kind::Entry | Kind::Body) && message.sent.is_none();
         let line = if keeps_break { line } else { line.trim_end_matches(['\r', '\n']) };
-        let (content, rest) = if message.is_part { (line, "") } else { split_end(line) };
+        // A runtime may have cut a long line behind a blank.
+        let keeps_end = message.is_part || envelope::is_part_of_runtime(line, times);
+        let (content, rest) = if keeps_end { (line, "") } else { split_end(line) };
         let is_next = |cut: &&mut Message<'_>| {
             cut.is_part && goes_on(cut.entry.time, message.entry.time, content, times)
         };

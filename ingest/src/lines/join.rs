@@ -22,27 +22,33 @@ impl Tail {
 
     /// The same with this line at its end.
     pub(super) fn after(self, line: &str) -> Tail {
-        const BEGINS: [&str; 5] =
-            ["panic:", "During handling of", "The above exception", "#0 ", "Stack trace:"];
-        let begins = line.ends_with(TRACEBACK)
-            || is_goroutine(line)
-            || BEGINS.iter().any(|begin| line.starts_with(begin));
+        let begins = opens_trace(line);
         let goes_on = self.is_trace
             && (is_indented(line)
                 || is_within_stack(line)
                 || is_of_trace(line) && !is_exception(line));
         // Rust writes the reason of a panic on the line below it.
         let takes_next = line.ends_with(':') && is_rust_panic(line);
-        Tail { is_trace: begins || goes_on, takes_next, stage: self.stage_after(line), ..self }
+        let is_error_named = match begins {
+            true => is_goroutine(line) || line.starts_with("#0 "),
+            false => self.is_error_named,
+        };
+        let ends_with_frame = is_of_stack(line);
+        Tail {
+            is_indented: self.is_indented,
+            is_trace: begins || goes_on,
+            takes_next,
+            is_error_named,
+            ends_with_frame,
+            stage: if ends_with_frame { Stage::Thrown } else { self.stage_after(line) },
+        }
     }
 
+    /// Returns the stage behind a line that is no frame.
     fn stage_after(self, line: &str) -> Stage {
         let is_of_exception = self.stage == Stage::OpenException
             || self.stage == Stage::Empty && ruby::exception_class(line).is_some();
-        if self.stage == Stage::Thrown
-            || is_of_stack(line)
-            || is_of_exception && line.ends_with("):")
-        {
+        if self.stage == Stage::Thrown || is_of_exception && line.ends_with("):") {
             Stage::Thrown
         } else if is_of_exception {
             Stage::OpenException
@@ -72,11 +78,30 @@ impl Tail {
     pub(super) fn takes(self, line: &str) -> bool {
         self.takes_next
             || is_of_trace(line)
-            || self.is_trace && (is_error(line) || is_within_stack(line))
+            || self.is_trace && (self.ends_trace(line) || is_within_stack(line))
+    }
+
+    /// Whether a line names the error behind the frames, as Python does.
+    fn ends_trace(self, line: &str) -> bool {
+        !self.is_error_named && is_error(line)
     }
 }
 
 const TRACEBACK: &str = "Traceback (most recent call last):";
+
+/// Whether a line opens a stack trace that has lines without indentation.
+fn opens_trace(line: &str) -> bool {
+    const BEGINS: [&str; 5] =
+        ["panic:", "During handling of", "The above exception", "#0 ", "Stack trace:"];
+    line.ends_with(TRACEBACK)
+        || is_goroutine(line)
+        || BEGINS.iter().any(|begin| line.starts_with(begin))
+}
+
+/// Whether a text has a stack trace, or the start of one.
+pub(super) fn has_trace(text: &str) -> bool {
+    text.lines().any(|line| opens_trace(line) || is_of_stack(line))
+}
 
 pub(super) fn is_indented(line: &str) -> bool {
     line.starts_with([' ', '\t'])
@@ -93,10 +118,10 @@ pub(super) fn continues(tail: Tail, line: &str) -> bool {
         || is_of_trace(line)
         || is_closing(line)
         || ruby::is_frame(line)
-        || tail.stage == Stage::Thrown && line == "Causes:"
+        || tail.stage == Stage::Thrown && (line == "Causes:" || is_of_postgresql_error(line))
         || tail.stage == Stage::Empty && ruby::exception_class(line).is_some()
         || tail.stage == Stage::OpenException && Tagged::of(line).is_none()
-        || tail.is_trace && (is_error(line) || is_within_stack(line) || closes_string(line))
+        || tail.is_trace && (tail.ends_trace(line) || is_within_stack(line) || closes_string(line))
 }
 
 /// Whether a line ends the JSON string that a stack trace stands in: `"} {"request_id":"7f3a"}`.
@@ -124,10 +149,12 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
         && (is_of_trace(line) && !is_exception(line) || is_go_frame || precedes_frame)
 }
 
-/// Whether a line begins another stack trace, below a record that is nothing but one.
+/// Whether a line begins another stack trace: directly below a frame, or below a record that is
+/// nothing but a trace. The message of an error may quote a trace, so any other one is a part of it.
 pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
     let begins = |line: &str| line == TRACEBACK || is_exception(line);
-    tail.stage == Stage::Thrown && !tail.is_trace && begins(first) && begins(line)
+    let is_complete = tail.stage == Stage::Thrown && !tail.is_trace;
+    is_complete && (tail.ends_with_frame || begins(first)) && (begins(line) || names_error(line))
 }
 
 /// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.
@@ -401,21 +428,31 @@ impl RepeatedHead {
     }
 }
 
+/// Whether a text is a further part of a message of PostgreSQL: `DETAIL:  Key exists.`
+fn is_detail(text: &str) -> bool {
+    const PARTS: [&str; 7] =
+        ["DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "BACKTRACE", "STATEMENT"];
+    PARTS.iter().any(|name| text.strip_prefix(name).is_some_and(|rest| rest.starts_with(":  ")))
+}
+
+/// Whether a line goes on with an error of PostgreSQL in the message of an exception
+/// (`pqBuildErrorMessage3` and `reportErrorPosition` in libpq's fe-protocol3.c).
+fn is_of_postgresql_error(line: &str) -> bool {
+    let position = line.strip_prefix("LINE ").and_then(|rest| rest.split_once(": "));
+    is_detail(line) || position.is_some_and(|(number, _)| number.parse::<u32>().is_ok())
+}
+
 /// The further parts of a message of PostgreSQL, each behind the prefix of the first line
 /// (`send_message_to_server_log` in its elog.c). Returns the part, if `line` has one.
 pub(super) fn detail_of<'l>(first: &str, line: &'l str) -> Option<&'l str> {
-    const PARTS: [&str; 7] =
-        ["DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "BACKTRACE", "STATEMENT"];
     const PREFIX_BYTES_MAX: usize = 256;
     let same = first.bytes().zip(line.bytes()).take(PREFIX_BYTES_MAX).take_while(|(a, b)| a == b);
     // `LOG` and `LOCATION` begin alike.
     let prefix = line.get(..same.count())?.trim_end_matches(|c: char| c.is_ascii_uppercase());
     let part = &line[prefix.len()..];
-    let is_named =
-        |name: &&str| part.strip_prefix(name).is_some_and(|rest| rest.starts_with(":  "));
     let level =
         || first[prefix.len()..].split_once(":  ").and_then(|(word, _)| severity_of_word(word));
-    (PARTS.iter().any(is_named) && level().is_some()).then_some(part)
+    (is_detail(part) && level().is_some()).then_some(part)
 }
 
 /// Whether [`RepeatedHead`] might join a line that has this behind its head.

@@ -72,6 +72,7 @@ impl<'t> InputReader<'_, '_, 't> {
                 && self.may_follow(around, text, end.tail, stamp)
                 && has_no_other_level(around, end.envelope_severity)
                 && !join::is_padded(text)
+                && !join::begins_next_trace(earlier.first_line(), end.tail, text)
         };
         let earlier =
             self.request.decoder.open_records.of(source, self.times.arrival(), goes_on)?;
@@ -201,6 +202,10 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         let first = &input.text[record.lines.first.inner..record.lines.first.end];
         let record_time = record.entry.time;
+        let tagged = Tagged::of(text).filter(|tagged| {
+            first.contains(tagged.id)
+                || record.earlier.as_ref().is_some_and(|earlier| earlier.has_id(tagged.id))
+        });
 
         // A line format of the settings decides alone.
         let first_line = format.and_then(|format| format.first_line.as_ref());
@@ -223,10 +228,7 @@ impl<'t> InputReader<'_, '_, 't> {
             }
             return Ok(Decision::Join(part));
         }
-        if let Some(tagged) = Tagged::of(text)
-            && tagged.continues(open.tail)
-            && first.contains(tagged.id)
-        {
+        if let Some(tagged) = tagged.filter(|tagged| tagged.continues(open.tail)) {
             return Ok(Decision::Join(tagged.text));
         }
 

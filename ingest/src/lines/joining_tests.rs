@@ -146,6 +146,79 @@ fn a_stack_trace_joins_no_other_one_and_no_object_that_reports_no_problem() {
 }
 
 #[test]
+fn a_further_stack_trace_is_another_record_by_every_way_in() {
+    const PANIC: [&str; 5] = [
+        "panic: nil map",
+        "goroutine 1 [running]:",
+        "main.main()",
+        "\t/app/main.go:5 +0x1d",
+        "exit status 2",
+    ];
+    let node = ["TypeError: no x", "    at pay (/app/a.js:3:9)"];
+    let cases: [(Vec<&str>, &[usize]); 4] = [
+        ([PANIC, PANIC].concat(), &[5, 5]),
+        ([&PANIC[..], &["ready"]].concat(), &[5, 1]),
+        (vec![FAILED, THROWN, FRAME, THROWN, FRAME], &[3, 2]),
+        ([&[FAILED, THROWN, FRAME][..], &node].concat(), &[3, 2]),
+    ];
+    for (file, expected) in cases {
+        let lines = sent(file.iter().map(|line| (1, *line)));
+        for way in &WAYS {
+            for size in [1, lines.len()] {
+                let batches = lines.chunks(size).map(|batch| way.request(batch));
+                assert_eq!(lengths(batches), expected, "{} by {size}: {file:?}", way.name);
+            }
+        }
+    }
+
+    // A message announces a trace that it quotes.
+    one(&[FAILED, THROWN, FRAME, "Root cause:", THROWN, FRAME].join("\n"));
+}
+
+#[test]
+fn the_parts_of_a_database_error_stay_with_their_exception() {
+    let lines = [
+        FAILED,
+        "Traceback (most recent call last):",
+        "  File \"a.py\", line 1, in pay",
+        "psycopg.errors.UndefinedColumn: column \"x\" does not exist",
+        "LINE 1: select x from cart",
+        "               ^",
+        "HINT:  Perhaps you meant y.",
+        "cache warmed",
+    ];
+    assert_eq!(lengths([events(&lines)]), [7, 1]);
+    assert_eq!(lengths([events(&[PAID, lines[4]])]), [1, 1]);
+}
+
+#[test]
+fn the_last_part_of_an_error_has_its_whole_message_wherever_batches_are_cut() {
+    let long_message = rails(true).replace("no items", "no items\nin this cart");
+    let of_rails = Vec::from_iter(long_message.lines().skip(1).take(6)).join("\n");
+    let java = [FAILED, THROWN, FRAME, "Caused by: x", FRAME].join("\n");
+    for file in [&of_rails, MONOLOG, GO, &java] {
+        let whole = one(file);
+        let lines = sent(file.lines().map(|line| (1, line)));
+
+        // Each bit is a cut behind a line.
+        for cuts in 1..1_u32 << (lines.len() - 1) {
+            let decoder = Decoder::new(IngestSettings::default());
+            let batches = lines.split_inclusive(|line| cuts >> line.number & 1 == 1);
+            let requests = batches.map(|batch| Way::named("Collector, pod").request(batch));
+            let parts = Vec::from_iter(requests.flat_map(|request| accept(&decoder, request)));
+
+            let last = parts.last().unwrap();
+            let stack_trace = attribute(last, "error.stack_trace");
+            assert_eq!(stack_trace.as_deref(), Some(text(&whole)), "{cuts:b}");
+            assert_eq!(last.common.request_ids, whole.common.request_ids, "{cuts:b}");
+            let types = parts.iter().filter_map(|part| attribute(part, "exception.type"));
+            let expected = Vec::from_iter(attribute(&whole, "exception.type"));
+            assert_eq!(Vec::from_iter(types), expected, "{cuts:b}: {file}");
+        }
+    }
+}
+
+#[test]
 fn further_tags_change_no_exception_and_no_status() {
     let found = logs(&rails(true).replace(&format!("[{ID}]"), &format!("[{ID}] [127.0.0.1]")));
     assert_eq!(attribute(&found[0], "http.response.status_code").unwrap(), "500");
@@ -264,9 +337,27 @@ proptest! {
     }
 
     #[test]
+    fn an_odd_date_moves_no_other_line(
+        odd in prop_oneof![NOW - 365 * DAY..NOW, NOW..NOW + DAY],
+        place in 1..4_usize,
+    ) {
+        let others = [NOW - 3 * DAY, NOW - 2 * DAY, NOW - 2 * DAY + 1, NOW - 60];
+        let mut lines = Vec::from(others.map(|second| (second, 0)));
+        lines.insert(place, (odd, 0));
+        let mut found = without_years(&lines, None);
+        found.remove(place);
+        let found = Vec::from_iter(found.iter().map(|log| log.common.time.0 / 1_000_000_000));
+        prop_assert_eq!(found, others.map(|second| second as u64));
+    }
+
+    #[test]
     fn lines_in_order_get_their_years_with_and_without_envelopes(
         steps in prop::collection::vec((0..300 * DAY, 0..2_usize), 1..9),
     ) {
+        // A line between two lines of about the same date counts as one with an odd date.
+        let is_a_year = |pair: &[(i64, usize)]| (pair[0].0 + pair[1].0 - 365 * DAY).abs() < 9 * DAY;
+        prop_assume!(!steps.windows(2).any(is_a_year));
+
         let mut second = NOW;
         let mut lines = Vec::new();
         for (step, layout) in steps {

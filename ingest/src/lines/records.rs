@@ -353,7 +353,8 @@ impl LineReader<'_> {
         // A stack trace goes on behind an empty line.
         let source = record.source.filter(|_| !plain.trim_start().is_empty());
         if let Some((source, end)) = source.zip(record.open) {
-            self.rows.open_rows.push(OpenRow { source, row, end: end.stored() });
+            let earlier_text = record.earlier.as_ref().map(|earlier| earlier.text.clone());
+            self.rows.open_rows.push(OpenRow { source, row, end: end.stored(), earlier_text });
         }
         self.previewed.iter_mut().for_each(|previewed| previewed.push(record.previewed(input)));
     }

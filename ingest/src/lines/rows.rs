@@ -18,7 +18,7 @@ use needle_storage::{DecodedRequest, RawRequest, Retention};
 use super::envelope::workload_of;
 use super::fields::{Field, FieldValue};
 use super::identity::RequestIdentity;
-use super::join::{exception_type, is_of_stack};
+use super::join::{exception_type, has_trace};
 use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
 use super::sender::{Sender, resource_with};
@@ -27,7 +27,7 @@ use super::unordered::hash_json;
 use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
-use crate::open_records::{EarlierPart, OpenRow};
+use crate::open_records::{EarlierPart, OpenRow, Stage, whole_text};
 use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
@@ -399,9 +399,11 @@ impl<'d> LogAppender<'d> {
 
     /// Marks the further lines of a record, and gives them its whole stack trace.
     fn mark_continuation(&mut self, earlier: &EarlierPart, text: &str) {
-        let whole = format!("{}\n{text}", earlier.text);
+        // Tags alone are no message.
+        let is_empty = earlier.end.tail.stage == Stage::Empty;
+        let whole = whole_text(if is_empty { "" } else { &earlier.text }, text);
         self.builder.attributes().push_bool(CONTINUES_KEY, true);
-        if earlier.end.tail.is_trace() || whole.lines().any(is_of_stack) {
+        if earlier.end.tail.is_trace() || has_trace(&whole) {
             // `has:exception` finds the part in which the exception gets its name.
             if exception_type(&earlier.text).is_none() {
                 self.mark_exception(&whole);

@@ -30,6 +30,8 @@ struct Run {
     start: usize,
     date: WrittenDate,
     year: i32,
+    /// The time of the first of them. With an odd date, that of the line behind them.
+    time: UnixNanos,
 }
 
 impl TimestampParser<'_> {
@@ -46,21 +48,41 @@ impl TimestampParser<'_> {
 
     fn years(&self) -> Years {
         let mut years = Years::default();
-        let mut limit = UnixNanos(u64::MAX);
         for line in self.lines.lines().rev() {
             let written =
                 partial::leading(line).filter(|it| matches!(it.date, WrittenDate::MonthDay(..)));
             let Some((written, start)) = written.zip(self.position(line)) else { continue };
-            let Some((year, time)) = self.latest_year(&written, limit) else { continue };
-            limit = time.saturating_add_signed(Step::Year.disorder_ns());
-            years.ahead_ns = years.ahead_ns.max(partial::zone_ahead_ns(time, self.end.get()));
+            let Some((year, time)) = self.year_before(&written, &mut years.runs) else { continue };
 
-            match years.runs.last_mut() {
-                Some(run) if run.date == written.date && run.year == year => run.start = start,
-                _ => years.runs.push(Run { start, date: written.date, year }),
+            // The last line shows the zone. One before it that is further ahead moves alone.
+            if years.runs.is_empty() {
+                years.ahead_ns = partial::zone_ahead_ns(time, self.end.get());
             }
+            years.runs.pop_if(|run| run.date == written.date && run.year == year);
+            years.runs.push(Run { start, date: written.date, year, time });
         }
         years
+    }
+
+    /// Finds the year and the time of the line that stands before some runs.
+    fn year_before(&self, written: &Written, runs: &mut [Run]) -> Option<(i32, UnixNanos)> {
+        let disorder_ns = Step::Year.disorder_ns();
+        let before =
+            |next: UnixNanos| self.latest_year(written, next.saturating_add_signed(disorder_ns));
+        let in_order = before(runs.last().map_or(UnixNanos(u64::MAX), |run| run.time))?;
+
+        // A run between two lines of about the same time has an odd date, such as that of a
+        // machine whose clock is not set yet. No year has passed then.
+        if let [.., beyond, next] = runs
+            && next.date != written.date
+            && let Some((year, time)) = before(beyond.time)
+            && year != in_order.0
+            && time.since(beyond.time).abs() <= disorder_ns
+        {
+            next.time = beyond.time;
+            return Some((year, time));
+        }
+        Some(in_order)
     }
 
     /// Finds the latest year in which a time is neither after `limit` nor in the future.

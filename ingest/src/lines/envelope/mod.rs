@@ -152,6 +152,11 @@ fn cri<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     })
 }
 
+/// Whether a line of a container runtime goes on in the next.
+pub(super) fn is_part_of_runtime(line: &str, times: &TimestampParser<'_>) -> bool {
+    cri(line, times).is_some_and(|envelope| envelope.is_part)
+}
+
 /// Whether a text begins as the line of a logger does.
 fn is_log_line(text: &str, times: &TimestampParser<'_>) -> bool {
     let head = || super::head::guess(text, times);
