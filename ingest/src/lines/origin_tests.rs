@@ -154,6 +154,18 @@ fn attributes_name_the_origin_of_their_own_record_unless_an_sdk_sends_it() {
 }
 
 #[test]
+fn attributes_make_no_copies_of_a_large_resource() {
+    let resource = json!({"notes": "x".repeat(5_000)});
+    let own = json!({"service.name": "front", "kubernetes": {"pod_name": POD}});
+    for severity in [0, 9] {
+        let result = DECODER.decode(&otlp(&resource, &[&own], severity, "paid")).unwrap();
+        let log = logs_of(&result).remove(0);
+        assert_eq!(log.common.service, "unknown_service");
+        assert!(log.common.resource.iter().all(|(key, _)| key != "k8s.pod.name"));
+    }
+}
+
+#[test]
 fn a_resource_with_added_names_keeps_its_schema() {
     let json = super::sender::resource_with(r#"{"$$a":1,"$schema_url":"1.0"}"#, &[("b", "c")]);
     assert_eq!(json, r#"{"$$a":1,"$schema_url":"1.0","b":"c"}"#);

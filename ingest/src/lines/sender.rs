@@ -18,7 +18,8 @@ use super::service_keys::{UNKNOWN_SERVICE, first_named};
 use super::stated_keys::StatedKeys;
 
 const POD_KEY: &str = "k8s.pod.name";
-/// Each pod gets a copy of the resource, so a larger resource takes no names from attributes.
+/// Each pod gets a copy of the resource, and each service its own counts of the keys. So the logs of
+/// a larger resource take no names from attributes.
 const COPIED_BYTES_MAX: usize = 4 << 10;
 
 /// What a resource says about the sender of its logs, beyond its standard keys.
@@ -30,6 +31,8 @@ pub(super) struct Sender {
     service: Option<String>,
     /// Whether the attributes of a log may name the pod.
     lacks_pod: bool,
+    /// Whether it has more than [`COPIED_BYTES_MAX`].
+    is_large: bool,
     pub(super) keys: StatedKeys,
 }
 
@@ -43,11 +46,12 @@ impl Sender {
         let pod = PodNames::of_labels(&fields);
         let service = service_in(&fields, pod.as_ref());
         let keys = StatedKeys::of(fields.iter().map(|field| &*field.key));
-        let lacks_pod = pod.is_none() && !is_of_sdk && json.len() <= COPIED_BYTES_MAX;
+        let is_large = json.len() > COPIED_BYTES_MAX;
+        let lacks_pod = pod.is_none() && !is_of_sdk && !is_large;
 
         fields.retain(|field| field.object > 0);
         let nested = Some(PodNames::of_attributes(&fields)).filter(has_names);
-        Sender { nested, service, lacks_pod, keys }
+        Sender { nested, service, lacks_pod, is_large, keys }
     }
 
     /// Whether attributes or maps can add to the origin of a log of OTLP.
@@ -81,6 +85,7 @@ impl Sender {
         fields: &[Field<'_>],
         pod: Option<&PodNames<'_>>,
     ) -> Option<String> {
+        let fields = if self.is_large { &[] } else { fields };
         self.service.clone().or_else(|| service_in(fields, pod))
     }
 }
