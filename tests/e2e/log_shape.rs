@@ -96,6 +96,14 @@ fn rows_groups_patterns_and_searches_are_the_same_by_every_way_in() {
     let parsed = "service:way2 Zürich | parse /status..(?<code>5)/ from message | sum(code)";
     assert_eq!(table(&server, parsed), json!([[5]]));
     assert!(server.search("needle.line:/^sent/").is_empty());
+
+    // People get the message as a field too. A script keeps the body.
+    let field = |format: &str| {
+        let query = "service:way2 trace:4bf92f3577b34da6a3ce929d0e0e4736";
+        stdout_of(&server.cli(&["grep", query, "--fields=message", "-o", format]))
+    };
+    assert_eq!(field("human").trim_end(), "not paid");
+    assert_eq!(field("raw").trim_end(), LINES[0]);
 }
 
 #[test]

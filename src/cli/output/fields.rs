@@ -7,7 +7,7 @@ use needle_storage::model::conventions::ENVIRONMENT;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::super::response_reader::plain;
+use super::super::response_reader::{Record, plain};
 use super::LineKind;
 use crate::terminal::visible;
 
@@ -29,8 +29,22 @@ pub(crate) fn json(raw: &RawValue, names: &[String], mark: LineKind) -> anyhow::
 }
 
 /// Values for reading, `-` for a field that the record does not have. Times are shown in `zone`.
-pub(crate) fn human(raw: &RawValue, names: &[String], zone: &TimeZone) -> anyhow::Result<String> {
-    let values = chosen(raw, names)?;
+pub(crate) fn human(
+    raw: &RawValue,
+    record: &Record,
+    names: &[String],
+    zone: &TimeZone,
+) -> anyhow::Result<String> {
+    // People get the message of a row. The formats for scripts keep the body under these names.
+    let mut values = chosen(raw, names)?;
+    if let Some(message) = &record.short_body {
+        for (name, value) in &mut values {
+            if matches!(name.as_str(), "message" | "msg") {
+                *value = Some(message.as_str().into());
+            }
+        }
+    }
+
     let shown = |name: &str, value: &Value| {
         if !matches!(name, "timestamp" | "time" | "ts" | "start" | "end") {
             return visible(&plain(value)).into_owned();

@@ -164,7 +164,8 @@ impl Printer {
                 format!("{}{text}", self.mark(mark))
             }
             Format::Human => {
-                format!("{}{}", self.mark(mark), fields::human(raw, &self.fields, &self.zone)?)
+                let values = fields::human(raw, &record, &self.fields, &self.zone)?;
+                format!("{}{values}", self.mark(mark))
             }
             Format::Logfmt => logfmt::line(raw, &record, &self.fields)?,
             Format::Csv => {
