@@ -31,7 +31,7 @@ pub(crate) struct Tail {
     pub(crate) takes_next: bool,
     /// Its stack trace names the error before the frames, as those of Go and PHP do.
     pub(crate) is_error_named: bool,
-    /// Its last line is a frame.
+    /// Its last line is a frame, or a closing bracket behind the frames.
     pub(crate) ends_with_frame: bool,
     pub(crate) stage: Stage,
 }

@@ -101,6 +101,8 @@ pub(super) struct Source {
     pub(super) key: u64,
     /// The number of the record that lines may be joined to.
     pub(super) record: Option<usize>,
+    /// Whether it has had more than empty lines.
+    pub(super) has_text: bool,
 }
 
 /// What the reader knows of a piece before it looks at its content.
@@ -310,6 +312,7 @@ impl<'t> InputReader<'_, '_, 't> {
         self.close(source);
         record.source = self.key_among_requests(source);
         self.sources[source].record = Some(self.first_waiting + self.waiting.len());
+        self.sources[source].has_text |= !record.is_empty_line();
         self.waiting.push_back(record);
         while self.waiting[0].open.is_none() || self.waiting.len() > OPEN_MAX {
             let Some(record) = self.waiting.pop_front() else { break };
@@ -512,6 +515,7 @@ impl<'t> InputReader<'_, '_, 't> {
     fn join(&mut self, around: &Around<'t>, lines: Lines, text: &str) -> Result<(), DecodeError> {
         let bytes_max = self.request.decoder.settings.record_bytes_max;
         let input = self.input;
+        self.sources[around.source].has_text = true;
         let Some(record) = self.open(around.source) else { return Ok(()) };
         let time = around.entry.time;
         let open = record.open.map(|open| OpenEnd { tail: open.tail.after(text), time, ..open });

@@ -33,7 +33,8 @@ impl Tail {
             true => is_goroutine(line) || line.starts_with("#0 "),
             false => self.is_error_named,
         };
-        let ends_with_frame = is_of_stack(line);
+        // Node.js prints the properties of an error in brackets behind its last frame.
+        let ends_with_frame = is_of_stack(line) || self.stage == Stage::Thrown && is_closing(line);
         Tail {
             is_indented: self.is_indented,
             is_trace: begins || goes_on,
@@ -145,8 +146,8 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
     let is_go_file = |line: &str| line.starts_with('\t') && line.contains(".go:");
     let is_go_frame = is_go_file(line) || details.peek().is_some_and(|next| is_go_file(next));
     let precedes_frame = details.any(is_of_stack);
-    !line.contains('\n')
-        && (is_of_trace(line) && !is_exception(line) || is_go_frame || precedes_frame)
+    let is_sure = is_of_trace(line) && !is_exception(line) || line.ends_with(TRACEBACK);
+    !line.contains('\n') && (is_sure || is_go_frame || precedes_frame)
 }
 
 /// Whether a line begins another stack trace: directly below a frame, or below a record that is
@@ -327,7 +328,8 @@ fn is_frame(text: &str) -> bool {
                 file.contains('/') && !line.is_empty() && line.bytes().all(|b| b.is_ascii_digit())
             })
     };
-    text.strip_prefix("at ").is_some_and(has_place)
+    // Node.js opens the properties of an error behind its last frame.
+    text.strip_prefix("at ").is_some_and(|rest| has_place(rest.trim_end_matches(" {")))
         || text.starts_with("File \"") && text.contains("\", line ")
 }
 
@@ -340,14 +342,30 @@ pub(super) fn exception_type(text: &str) -> Option<&str> {
         return ruby::exception_type(text);
     };
     if text.contains(TRACEBACK) {
-        let is_named = |line: &&str| is_error(line) && line.contains(char::is_uppercase);
-        let errors = text.lines().skip(first_frame).map(|it| it.strip_prefix("  | ").unwrap_or(it));
-        return errors.filter(is_named).last()?.split(':').next();
+        return python_exception_type(text);
     }
     let words = lines().take(first_frame).flat_map(|line| line.split(' '));
     let mut names = words.map(|word| word.strip_suffix(':').unwrap_or(word));
     // `Exception in thread "main" java.lang.Error`
     names.find(|name| is_thrown(name) && is_path(name) && *name != "Exception")
+}
+
+/// Returns the first name behind the frames of the last traceback that has one. Further lines of
+/// its message may look like a name, too.
+fn python_exception_type(text: &str) -> Option<&str> {
+    let mut name = None;
+    let mut is_behind_frame = false;
+    for line in text.lines() {
+        // The lines of a group have a bar. Those of its members are indented further.
+        let line = line.strip_prefix("  | ").unwrap_or(line);
+        if is_frame(line.trim_start()) {
+            is_behind_frame = true;
+        } else if is_behind_frame && is_error(line) && line.contains(char::is_uppercase) {
+            name = line.split(':').next();
+            is_behind_frame = false;
+        }
+    }
+    name
 }
 
 fn is_thrown(name: &str) -> bool {

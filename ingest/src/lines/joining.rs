@@ -46,12 +46,12 @@ impl<'t> InputReader<'_, '_, 't> {
         Some(SOURCE_HASHER.hash_one((client, self.input.key, own)))
     }
 
-    /// The record of an earlier request that the first line of a source goes on with.
+    /// The record of an earlier request that the first text of a source goes on with.
     pub(super) fn earlier_part(&mut self, around: &Around<'_>, text: &str) -> Option<EarlierPart> {
         let place = self.place_of(around.lines.first);
 
         // An older reader may have seen several sources here, and noted a part for each.
-        if self.sources[around.source].record.is_some() && self.request.review.is_none() {
+        if self.sources[around.source].has_text && self.request.review.is_none() {
             return None;
         }
         let Some(source) = self.key_among_requests(around.source) else {
@@ -146,7 +146,8 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         let has_heads = form.has_heads;
         let open = self.record_before(around).and_then(|record| record.open);
-        open.is_some_and(|open| is_of_file || has_heads || open.tail.is_trace())
+        let has_trace = |tail: Tail| tail.is_trace() || tail.stage == Stage::Thrown;
+        open.is_some_and(|open| is_of_file || has_heads || has_trace(open.tail))
     }
 
     /// Whether an object looks as if it is printed within the message of the open record.

@@ -123,6 +123,8 @@ fn a_stamp_in_whole_seconds_means_any_moment_of_that_second() {
 fn the_frames_below_an_event_show_that_it_is_of_a_stack_trace() {
     assert_eq!(lengths([events(&[FAILED, THROWN, "  Detail: Key exists.", FRAME])]), [4]);
     assert_eq!(lengths([events(&[FAILED, THROWN, "second line", FRAME])]), [4]);
+    let group = "  + Exception Group Traceback (most recent call last):";
+    assert_eq!(lengths([events(&[FAILED, group, "  |   File \"a.py\", line 1"])]), [3]);
     assert_eq!(lengths([events(&[FAILED, "shop/pay.Charge", "\t/app/pay/pay.go:40"])]), [3]);
 }
 
@@ -155,7 +157,9 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
         "exit status 2",
     ];
     let node = ["TypeError: no x", "    at pay (/app/a.js:3:9)"];
-    let cases: [(Vec<&str>, &[usize]); 4] = [
+    let with_code = ["TypeError: one", "    at pay (/app/a.js:1:1) {", "  code: 'X'", "}"];
+    let cases: [(Vec<&str>, &[usize]); 5] = [
+        ([&[FAILED][..], &with_code, &node].concat(), &[5, 2]),
         ([PANIC, PANIC].concat(), &[5, 5]),
         ([&PANIC[..], &["ready"]].concat(), &[5, 1]),
         (vec![FAILED, THROWN, FRAME, THROWN, FRAME], &[3, 2]),
@@ -189,6 +193,8 @@ fn the_parts_of_a_database_error_stay_with_their_exception() {
     ];
     assert_eq!(lengths([events(&lines)]), [7, 1]);
     assert_eq!(lengths([events(&[PAID, lines[4]])]), [1, 1]);
+    let error = one(&lines[..7].join("\n"));
+    assert_eq!(attribute(&error, "exception.type").unwrap(), "psycopg.errors.UndefinedColumn");
 }
 
 #[test]
@@ -196,26 +202,40 @@ fn the_last_part_of_an_error_has_its_whole_message_wherever_batches_are_cut() {
     let long_message = rails(true).replace("no items", "no items\nin this cart");
     let of_rails = Vec::from_iter(long_message.lines().skip(1).take(6)).join("\n");
     let java = [FAILED, THROWN, FRAME, "Caused by: x", FRAME].join("\n");
-    for file in [&of_rails, MONOLOG, GO, &java] {
+    let traceback = "Traceback (most recent call last):\n  File \"a.py\", line 1";
+    let chained = "During handling of the above exception, another exception occurred:";
+    let python =
+        format!("{FAILED}\n{traceback}\nKeyError: 4\n\n{chained}\n\n{traceback}\nshop.Gone: no");
+    for file in [&of_rails, MONOLOG, GO, &java, &python] {
         let whole = one(file);
         let lines = sent(file.lines().map(|line| (1, line)));
 
-        // Each bit is a cut behind a line.
-        for cuts in 1..1_u32 << (lines.len() - 1) {
-            let decoder = Decoder::new(IngestSettings::default());
-            let batches = lines.split_inclusive(|line| cuts >> line.number & 1 == 1);
-            let requests = batches.map(|batch| Way::named("Collector, pod").request(batch));
-            let parts = Vec::from_iter(requests.flat_map(|request| accept(&decoder, request)));
-
-            let last = parts.last().unwrap();
-            let stack_trace = attribute(last, "error.stack_trace");
-            assert_eq!(stack_trace.as_deref(), Some(text(&whole)), "{cuts:b}");
-            assert_eq!(last.common.request_ids, whole.common.request_ids, "{cuts:b}");
-            let types = parts.iter().filter_map(|part| attribute(part, "exception.type"));
-            let expected = Vec::from_iter(attribute(&whole, "exception.type"));
-            assert_eq!(Vec::from_iter(types), expected, "{cuts:b}: {file}");
+        // Each bit is a cut behind a line. Three cuts give every part every neighbour.
+        let everywhere = (1_u32 << (lines.len() - 1)) - 1;
+        for cuts in (1..everywhere).filter(|cuts| cuts.count_ones() <= 3).chain([everywhere]) {
+            for way in ["Collector, pod", "Alloy, JSON"] {
+                let decoder = Decoder::new(IngestSettings::default());
+                let batches = lines.split_inclusive(|line| cuts >> line.number & 1 == 1);
+                let requests = batches.map(|batch| Way::named(way).request(batch));
+                let parts = Vec::from_iter(requests.flat_map(|request| accept(&decoder, request)));
+                assert_parts_of(&whole, &parts, &format!("{way}, {cuts:b}: {file}"));
+            }
         }
     }
+}
+
+/// Asserts that the last part says all about an error, and that one part has its exception.
+fn assert_parts_of(whole: &Log, parts: &[Log], case: &str) {
+    let last = parts.last().unwrap();
+    let stack_trace = attribute(last, "error.stack_trace");
+    assert_eq!(stack_trace.as_deref(), Some(text(whole)), "{case}");
+    assert_eq!(last.common.request_ids, whole.common.request_ids, "{case}");
+
+    let expected = attribute(whole, "exception.type");
+    let of_last = attribute(last, "exception.type").or_else(|| attribute(last, "error.type"));
+    assert_eq!(of_last, expected, "{case}");
+    let with_exception = parts.iter().filter(|part| attribute(part, "exception.type").is_some());
+    assert_eq!(with_exception.count(), usize::from(expected.is_some()), "{case}");
 }
 
 #[test]

@@ -89,6 +89,11 @@ impl<'t> Record<'t> {
         self.earlier = Some(Box::new(earlier));
     }
 
+    pub(super) fn is_empty_line(&self) -> bool {
+        let first = self.lines.first;
+        !self.is_object && first.inner == first.end
+    }
+
     /// Joins lines, and adds `text` to the message.
     pub(super) fn join(&mut self, lines: Lines, text: &str) {
         self.has_joined_message |= self.entry.text().is_none();

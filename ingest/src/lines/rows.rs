@@ -404,9 +404,12 @@ impl<'d> LogAppender<'d> {
         let whole = whole_text(if is_empty { "" } else { &earlier.text }, text);
         self.builder.attributes().push_bool(CONTINUES_KEY, true);
         if earlier.end.tail.is_trace() || has_trace(&whole) {
-            // `has:exception` finds the part in which the exception gets its name.
+            // `has:exception` finds only the part in which the exception gets its name. Its group
+            // reads the type of the last part.
             if exception_type(&earlier.text).is_none() {
                 self.mark_exception(&whole);
+            } else if let Some(name) = exception_type(&whole) {
+                self.builder.attributes().push_str("error.type", name);
             }
             let message = whole.lines().next().unwrap_or_default();
             self.builder.attributes().push_str(MESSAGE_KEY, message);

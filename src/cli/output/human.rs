@@ -268,7 +268,7 @@ fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
     };
     // The server has copied these from the text of this record, or of the one that it continues.
     let is_repeated = |key: &str| match key {
-        STACK_TRACE_KEY => record.attributes.contains_key(CONTINUES_KEY),
+        STACK_TRACE_KEY | "error.type" => record.attributes.contains_key(CONTINUES_KEY),
         _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY),
     };
     let (set, stored): (Vec<_>, Vec<_>) =
