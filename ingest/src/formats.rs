@@ -238,6 +238,7 @@ impl Previewer {
         let policy = self.0.settings.policy.apply(
             &request.tenant,
             &self.0.ids,
+            lines::message_of_body,
             &mut outcome.decoded,
             &outcome.table_rows,
             &outcome.derived_texts,

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use arrow::array::BooleanArray;
 use arrow::compute::filter_record_batch;
 use needle_storage::DecodedRequest;
+use needle_storage::model::message::LineReader;
 use needle_storage::model::{
     Record, RecordsView, Tenant, column, is_text_attribute, record_batches,
 };
@@ -50,14 +51,17 @@ impl StoragePolicy {
         &self,
         tenant: &Tenant,
         id_keys: &IdFinder,
+        message_of: LineReader,
         decoded: &mut DecodedRequest,
         table_rows: &TableRows,
         derived: &DerivedTexts,
     ) -> PolicyOutcome {
         let dropped =
             self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded, derived)).collect();
-        let redacted =
-            self.redaction.is_on().then(|| redact(&self.redaction, id_keys, decoded, table_rows));
+        let redacted = self
+            .redaction
+            .is_on()
+            .then(|| redact(&self.redaction, id_keys, message_of, decoded, table_rows));
         PolicyOutcome { dropped, redacted: redacted.unwrap_or_default() }
     }
 

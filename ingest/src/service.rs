@@ -18,6 +18,7 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use crate::cpu_pool::CpuPool;
 use crate::decode::{DecodeResult, Decoder};
 use crate::error::IngestError;
+use crate::lines::message_of_body;
 use crate::metrics::{MalformedInputLabel, Metrics, RejectionLabels, RequestLabels};
 use crate::notes::note_result;
 use crate::open_records::Replaced;
@@ -459,7 +460,14 @@ impl IngestInner {
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
         let policy = &settings.policy;
-        let outcome = policy.apply(&request.tenant, ids, &mut decoded, &table_rows, &derived_texts);
+        let outcome = policy.apply(
+            &request.tenant,
+            ids,
+            message_of_body,
+            &mut decoded,
+            &table_rows,
+            &derived_texts,
+        );
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),

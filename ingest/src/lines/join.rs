@@ -151,7 +151,7 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
 }
 
 /// Whether a line begins another stack trace: directly below a frame, or below a record that is
-/// nothing but a trace. The message of an error may quote a trace, so any other one is a part of it.
+/// nothing but a trace. Any other one may be quoted in the message of an error.
 pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
     let begins = |line: &str| line == TRACEBACK || is_exception(line);
     let is_complete = tail.stage == Stage::Thrown && !tail.is_trace;

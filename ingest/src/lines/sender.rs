@@ -18,8 +18,8 @@ use super::service_keys::{UNKNOWN_SERVICE, first_named};
 use super::stated_keys::StatedKeys;
 
 const POD_KEY: &str = "k8s.pod.name";
-/// Each pod gets a copy of the resource, and each service its own counts of the keys. So the logs of
-/// a larger resource take no names from attributes.
+/// Each pod gets a copy of the resource, and each service its own counts of the keys. So the logs
+/// of a larger resource take no names from attributes.
 const COPIED_BYTES_MAX: usize = 4 << 10;
 
 /// What a resource says about the sender of its logs, beyond its standard keys.

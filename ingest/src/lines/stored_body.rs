@@ -1,8 +1,8 @@
 //! Finds the message within a body that has no stored place: that of a log in shard format 6 or
 //! before, or one that redaction has rewritten.
 //!
-//! The body is read alone, without the form of its source and the settings. It may also be a message
-//! already, so only what no sentence has is taken off.
+//! The body is read alone, without the form of its source and the settings. It may also be a
+//! message already, so only what no sentence has is taken off.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;

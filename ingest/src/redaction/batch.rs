@@ -10,7 +10,7 @@ use arrow::array::{
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
 use needle_storage::model::colours::without_colours;
-use needle_storage::model::message::{place_of, place_within};
+use needle_storage::model::message::{LineReader, place_of, place_within};
 use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
@@ -20,7 +20,6 @@ use super::shapes::KeyLines;
 use super::text::{Context, KeyMeaning, Redactor, RemovedValues};
 use super::values::RedactedKeys;
 use crate::ids::IdFinder;
-use crate::lines::message_of_body;
 
 /// Their texts are letters for kinds, ids, or places.
 const NOT_REDACTED: [&str; 4] =
@@ -30,17 +29,19 @@ const NOT_REDACTED: [&str; 4] =
 /// rule finds each secret in it.
 pub(crate) type TableRows = HashSet<String, ahash::RandomState>;
 
-/// Replaces what the rules find in the records, and counts it.
+/// Replaces what the rules find in the records, and counts it. `message_of` reads a redacted body
+/// that has lost its message.
 pub(crate) fn redact(
     rules: &Redaction,
     id_keys: &IdFinder,
+    message_of: LineReader,
     decoded: &mut DecodedRequest,
     table_rows: &TableRows,
 ) -> RedactionCounts {
     let records = decoded.records.clone();
     let (schema, mut columns, _) = records.clone().into_parts();
     let view = RecordsView::new(decoded.signal, &records);
-    let mut pass = BatchPass::new(Redactor::new(rules, id_keys), &records, &view);
+    let mut pass = BatchPass::new(Redactor::new(rules, id_keys), message_of, &records, &view);
     let names = || schema.fields().iter().map(|field| field.name().as_str());
     for (name, column) in names().zip(&mut columns).filter(|it| !NOT_REDACTED.contains(&it.0)) {
         if let Some(redacted) = column.as_dictionary_opt().and_then(|it| pass.dictionary(name, it))
@@ -56,6 +57,7 @@ pub(crate) fn redact(
 
 struct BatchPass<'a> {
     redactor: Redactor<'a>,
+    message_of: LineReader,
     view: &'a RecordsView<'a>,
     attributes: &'a MapArray,
     keys_and_values: [&'a StringArray; 2],
@@ -78,12 +80,18 @@ struct BatchPass<'a> {
 }
 
 impl<'a> BatchPass<'a> {
-    fn new(redactor: Redactor<'a>, records: &'a RecordBatch, view: &'a RecordsView<'a>) -> Self {
+    fn new(
+        redactor: Redactor<'a>,
+        message_of: LineReader,
+        records: &'a RecordBatch,
+        view: &'a RecordsView<'a>,
+    ) -> Self {
         let names = records.schema_ref().fields().iter().map(|field| field.name().as_str());
         let columns = names.zip(records.columns()).filter(|it| !NOT_REDACTED.contains(&it.0));
         let attributes = records[column::ATTRIBUTES].as_map();
         BatchPass {
             redactor,
+            message_of,
             view,
             attributes,
             keys_and_values: [attributes.keys().as_string(), attributes.values().as_string()],
@@ -218,7 +226,7 @@ impl<'a> BatchPass<'a> {
             // text that the body has lost.
             Some(body) => {
                 place_within(body, redacted.as_deref().unwrap_or(&message)).or_else(|| {
-                    let left = message_of_body(body);
+                    let left = (self.message_of)(body);
                     Some(place_of(
                         body,
                         self.redactor.text(&left, context).as_deref().unwrap_or(&left),
