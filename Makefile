@@ -51,7 +51,7 @@ build: ## the program of the tests, in target/debug; unlike that of `make run`, 
 install: ## the program, its manual pages and completions; PREFIX=/usr/local DESTDIR= PROFILE=release
 	@$(TOOLCHAIN) rust node cc c++ perl
 	$(CARGO) build --locked --profile $(PROFILE)
-	sh deploy/install.sh "$(TARGET_DIR)/$(PROFILE)/needle" "$(DESTDIR)$(PREFIX)"
+	sh deploy/install.sh "$(TARGET_DIR)/$(if $(IS_DEV),debug,$(PROFILE))/needle" "$(DESTDIR)$(PREFIX)"
 
 dist: ## a .tar.gz, a .deb, a Python wheel and SHA256SUMS; DIST=dist, PROGRAM=file packs a built program
 	@$(if $(PROGRAM),,$(TOOLCHAIN) rust node cc c++ perl)
