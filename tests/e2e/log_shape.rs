@@ -139,6 +139,25 @@ fn ids_levels_and_exceptions_are_found_in_all_parts_of_an_otlp_log() {
 }
 
 #[test]
+fn the_errors_of_one_second_count_apart_if_each_line_has_its_own_batch() {
+    let server = Server::start();
+    let python = "Traceback (most recent call last):\n  File \"a.py\", line 1, in f\nKeyError: 4";
+    let node = "RangeError: no\n    at b (/b.js:1:1)";
+    for line in [python, python, node, node, python].iter().flat_map(|trace| trace.lines()) {
+        let of_runtime = format!("2026-12-01T10:00:00.000000000Z stderr F {line}\n");
+        server.post("/api/v1/logs?service=a", "text/plain", of_runtime).expect(200);
+    }
+    for _ in ["in memory", "in a shard"] {
+        let range = [("start", "2026-12-01T09:00:00Z"), ("end", "2026-12-01T11:00:00Z")];
+        let answer = server.get("/api/v1/errors", &range).expect(200);
+        let groups = answer["groups"].as_array().unwrap().iter();
+        let counts = Value::from_iter(groups.map(|it| json!([it["type"], it["count"]])));
+        assert_eq!(counts, json!([["KeyError", 3], ["RangeError", 2]]), "{answer}");
+        server.flush();
+    }
+}
+
+#[test]
 fn a_path_ends_before_its_query_also_in_a_map_and_in_a_shard() {
     let server = Server::start();
     server.send_lines(&[json!({"RequestPath": "/checkout?fail=1"}), json!({"path": "/checkout"})]);

@@ -83,7 +83,9 @@ impl<'a> StackTrace<'a> {
             let (_, rest) = line.split_once(kind)?;
             // Rails writes `KeyError (no cart):`.
             let in_brackets = rest.strip_prefix(" (").map(|it| it.strip_suffix("):").unwrap_or(it));
-            rest.strip_prefix(": ").or(in_brackets)
+            // Node.js writes `TypeError [ERR_INVALID_URL]: no cart`.
+            let behind_code = rest.strip_prefix(" [").and_then(|it| Some(it.split_once("]: ")?.1));
+            rest.strip_prefix(": ").or(in_brackets).or(behind_code)
         });
         if self.is_python() { found.next_back() } else { found.next() }
     }
@@ -140,6 +142,8 @@ mod tests {
         let trace = StackTrace("ZeroDivisionError (divided by 0):\napp/models/cart.rb:3:in `/'");
         assert_eq!(trace.message_of("ZeroDivisionError"), Some("divided by 0"));
         assert_eq!(trace.frames(), ["models/cart.rb /"]);
+        let trace = StackTrace("TypeError [ERR_INVALID_URL]: no cart\n    at pay (/a.js:1:1)");
+        assert_eq!(trace.message_of("TypeError"), Some("no cart"));
     }
 
     #[test]
