@@ -372,9 +372,14 @@ fn is_thrown(name: &str) -> bool {
     ["Exception", "Error", "Throwable"].iter().any(|end| name.ends_with(end))
 }
 
-/// Whether a line is like the first of a stack trace of Node.js: `TypeError: no x`.
+/// Whether a line is like the first of a stack trace of Node.js: `TypeError: no x`, or with a code
+/// `TypeError [ERR_INVALID_URL]: no x`.
 pub(super) fn names_error(line: &str) -> bool {
-    is_error(line) && line.split(':').next().is_some_and(is_thrown)
+    let label = line.split(':').next().unwrap_or_default();
+    let before_code = label.strip_suffix(']').and_then(|it| it.split_once(" ["));
+    let name = before_code.map_or(label, |(name, _)| name);
+    let has_end = line.len() == label.len() || line[label.len()..].starts_with(": ");
+    is_thrown(name) && is_path(name) && has_end
 }
 
 /// `java.lang.IllegalStateException: no`

@@ -203,10 +203,13 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         let first = &input.text[record.lines.first.inner..record.lines.first.end];
         let record_time = record.entry.time;
-        let tagged = Tagged::of(text).filter(|tagged| {
-            first.contains(tagged.id)
-                || record.earlier.as_ref().is_some_and(|earlier| earlier.has_id(tagged.id))
-        });
+
+        // The start of a continuation is in its earlier part.
+        let earlier = record.earlier.as_deref();
+        let has_id = |id: &str| first.contains(id) || earlier.is_some_and(|it| it.has_id(id));
+        let tagged = Tagged::of(text).filter(|tagged| has_id(tagged.id));
+        let start = earlier.map_or(first, EarlierPart::first_line);
+        let is_next_trace = join::begins_next_trace(start, open.tail, text);
 
         // A line format of the settings decides alone.
         let first_line = format.and_then(|format| format.first_line.as_ref());
@@ -245,8 +248,8 @@ impl<'t> InputReader<'_, '_, 't> {
         {
             return Ok(Decision::Begin(Parsed::Message(head)));
         }
-        let is_part = self.may_follow(around, text, open.tail, open.time)
-            && !join::begins_next_trace(first, open.tail, text)
+        let is_part = !is_next_trace
+            && self.may_follow(around, text, open.tail, open.time)
             && self.is_part(around, text, &parsed, format);
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
     }

@@ -158,7 +158,11 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
     ];
     let node = ["TypeError: no x", "    at pay (/app/a.js:3:9)"];
     let with_code = ["TypeError: one", "    at pay (/app/a.js:1:1) {", "  code: 'X'", "}"];
-    let cases: [(Vec<&str>, &[usize]); 5] = [
+    let of_node = ["TypeError [ERR_INVALID_URL]: no", node[1]];
+    let python = ["Traceback (most recent call last):", "  File \"a.py\", line 1", "KeyError: 4"];
+    let cases: [(Vec<&str>, &[usize]); 7] = [
+        ([python, python].concat(), &[3, 3]),
+        ([&[FAILED][..], &node, &of_node].concat(), &[3, 2]),
         ([&[FAILED][..], &with_code, &node].concat(), &[5, 2]),
         ([PANIC, PANIC].concat(), &[5, 5]),
         ([&PANIC[..], &["ready"]].concat(), &[5, 1]),
@@ -168,7 +172,7 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
     for (file, expected) in cases {
         let lines = sent(file.iter().map(|line| (1, *line)));
         for way in &WAYS {
-            for size in [1, lines.len()] {
+            for size in [1, 2, lines.len()] {
                 let batches = lines.chunks(size).map(|batch| way.request(batch));
                 assert_eq!(lengths(batches), expected, "{} by {size}: {file:?}", way.name);
             }
