@@ -11,7 +11,7 @@ use needle_storage::model::UnixNanos;
 use needle_storage::model::colours::without_text_colours;
 
 use super::carrier::{self, Carrier};
-use super::entry::{Entry, stated_level, stated_time};
+use super::entry::{Entry, Level, stated_level, stated_time};
 use super::envelope::{self, Sign};
 use super::head::Head;
 use super::join::Tagged;
@@ -111,14 +111,17 @@ fn is_line_of_logger(line: &str, parsed: &Parsed<'_>) -> bool {
     }
 }
 
-/// Whether a head has two of these: a date, a clock, a level, a name. A message may begin with one.
+/// Whether a head has more than a date, a clock or a level. A message may begin with one of them.
 fn is_head_of_logger(line: &str, head: &Head<'_>) -> bool {
     let written = line[..head.end].trim();
     let has_date_and_clock = written.contains(':') && written.contains(['-', '/', ' ', 'T']);
+    let is_in_capitals = |level: &Level<'_>| !level.text.contains(char::is_lowercase);
     match head.shape.tokens() {
-        [] | [Token::Level] => false,
         [Token::Time] => !head.is_time_doubtful && has_date_and_clock,
-        _ => !head.is_time_doubtful,
+        _ if head.time.is_some() => !head.is_time_doubtful,
+        // `Error: ENOENT: no such file` is a message.
+        [Token::Level, _, ..] => head.level.as_ref().is_some_and(is_in_capitals),
+        _ => false,
     }
 }
 
@@ -173,6 +176,8 @@ mod tests {
             "14:30:00 is the new time",
             "2027-06-30 is the last day",
             "ERROR: full",
+            "Error: ENOENT: no such file",
+            "payment ERROR: declined",
             "database error: disk full",
             "{user} paid",
             r#"{"a":"b"}"#,
