@@ -48,9 +48,11 @@ build: ## the program of the tests, in target/debug; unlike that of `make run`, 
 	@$(TOOLCHAIN) rust node cc c++ perl
 	$(DEV) $(CARGO) build --locked
 
+# The build script of jemalloc runs its own `make install`, which would take our DESTDIR from the
+# environment.
 install: ## the program, its manual pages and completions; PREFIX=/usr/local DESTDIR= PROFILE=release
 	@$(TOOLCHAIN) rust node cc c++ perl
-	$(CARGO) build --locked --profile $(PROFILE)
+	env -u DESTDIR -u MAKEFLAGS $(CARGO) build --locked --profile $(PROFILE)
 	sh deploy/install.sh "$(TARGET_DIR)/$(if $(IS_DEV),debug,$(PROFILE))/needle" "$(DESTDIR)$(PREFIX)"
 
 dist: ## a .tar.gz, a .deb, a Python wheel and SHA256SUMS; DIST=dist, PROGRAM=file packs a built program
