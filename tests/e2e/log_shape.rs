@@ -139,20 +139,42 @@ fn ids_levels_and_exceptions_are_found_in_all_parts_of_an_otlp_log() {
 }
 
 #[test]
-fn the_errors_of_one_second_count_apart_if_each_line_has_its_own_batch() {
+fn the_errors_of_one_second_count_the_same_in_batches_of_any_size() {
+    let python = |file: &str, error: &str| {
+        format!("Traceback (most recent call last):\n  File \"{file}\", line 1, in f\n{error}")
+    };
+    let node = "RangeError: no\n    at b (/b.js:1:1)".to_owned();
+    let java = "ERROR not paid\njava.io.IOException: closed\n\tat a.B.c(B.java:1)".to_owned();
+    let unrelated = "ERROR the disk is full\n2026-12-01 10:00:00 INFO going on".to_owned();
+    let (key, value) = (python("a.py", "KeyError: p"), python("b.py", "ValueError: q"));
+    let traces = [&key, &value, &key, &node, &node, &unrelated, &value, &java, &java];
+    let of_runtime = |line: &str| format!("2026-12-01T10:00:00.000000000Z stderr F {line}\n");
+    let lines = Vec::from_iter(traces.iter().flat_map(|trace| trace.lines()).map(of_runtime));
+
+    // Each service has the same lines, in batches of its own size.
     let server = Server::start();
-    let python = "Traceback (most recent call last):\n  File \"a.py\", line 1, in f\nKeyError: 4";
-    let node = "RangeError: no\n    at b (/b.js:1:1)";
-    for line in [python, python, node, node, python].iter().flat_map(|trace| trace.lines()) {
-        let of_runtime = format!("2026-12-01T10:00:00.000000000Z stderr F {line}\n");
-        server.post("/api/v1/logs?service=a", "text/plain", of_runtime).expect(200);
+    let sizes = [1, 2, 3, 4, 5, lines.len()];
+    for size in sizes {
+        let url = format!("/api/v1/logs?service=s{size}");
+        for batch in lines.chunks(size) {
+            server.post(&url, "text/plain", batch.concat()).expect(200);
+        }
     }
+
     for _ in ["in memory", "in a shard"] {
-        let range = [("start", "2026-12-01T09:00:00Z"), ("end", "2026-12-01T11:00:00Z")];
-        let answer = server.get("/api/v1/errors", &range).expect(200);
-        let groups = answer["groups"].as_array().unwrap().iter();
-        let counts = Value::from_iter(groups.map(|it| json!([it["type"], it["count"]])));
-        assert_eq!(counts, json!([["KeyError", 3], ["RangeError", 2]]), "{answer}");
+        for size in sizes {
+            let service = format!("service:s{size}");
+            let range = [("start", "2026-12-01T09:00:00Z"), ("end", "2026-12-01T11:00:00Z")];
+            let answer = server.get("/api/v1/errors", &[range[0], range[1], ("q", &service)]);
+            let answer = answer.expect(200);
+            let groups = answer["groups"].as_array().unwrap().iter();
+            let name = |group: &Value| group["type"].as_str().unwrap_or("none").to_owned();
+            let counts = Value::from_iter(groups.map(|it| (name(it), it["count"].clone())));
+            let expected = json!({
+                "KeyError": 2, "ValueError": 2, "RangeError": 2, "java.io.IOException": 2, "none": 1
+            });
+            assert_eq!(counts, expected, "batches of {size}: {answer}");
+        }
         server.flush();
     }
 }

@@ -2,19 +2,29 @@
 //!
 //! Its first part and each continuation are records with one service and one time. A continuation
 //! has no level. If it has a stack trace, it has the whole text so far, and stands for the parts
-//! before it. Several errors may have one time, such as a whole second, so that text tells which
-//! parts belong together.
+//! before it. Several errors may have one time, such as a whole second. So a continuation stands
+//! only for a part whose text it begins with.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
-use needle_storage::model::{RecordId, STACK_TRACE_KEY, UnixNanos, column};
+use needle_storage::model::{
+    MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+};
+use needle_storage::predicate::{Field, FieldTest, Predicate};
 use twox_hash::XxHash3_64;
 
 use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::response::Scope;
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{Occurrence, Shape, continues_trace};
+use crate::search::error_records::{IS_ERROR, Occurrence, Shape, continues_trace};
+
+/// Texts that begin with the same so many bytes count as equal, because ingest remembers only the
+/// start of a long record.
+const COMPARED_BYTES_MAX: usize = 32 << 10;
+/// The hash of no lines.
+const NO_LINES: u64 = 0;
 
 /// The records at the times at which a service has continuations.
 #[derive(Default)]
@@ -24,56 +34,93 @@ pub(super) struct ContinuedErrors {
 
 #[derive(Default)]
 struct Part {
-    /// None unless it is a continuation.
-    trace: Option<TraceSoFar>,
+    /// The hashes by which a later part finds it.
+    texts: Vec<u64>,
+    /// The hashes of the texts that it may continue, the longest last. Empty for a first part.
+    earlier_texts: Vec<u64>,
     /// None until the errors are read.
     read: Option<(Shape, Occurrence)>,
 }
 
-/// The outline of the whole text that a continuation has.
-#[derive(Clone, Copy)]
-struct TraceSoFar {
-    /// The hash of the first line.
-    start: u64,
-    bytes: usize,
+impl Part {
+    fn of_continuation(view: &RecordsView<'_>, row: usize) -> Part {
+        let whole = attribute(view, row, STACK_TRACE_KEY).unwrap_or_default();
+        let own_lines = view.message(row).unwrap_or_default().lines().count();
+        let earlier_lines = whole.lines().count().saturating_sub(own_lines);
+        let mut starts = hashes_of_starts(&whole);
+        let texts = Vec::from_iter(starts.last().copied());
+        starts.truncate(earlier_lines + 1);
+        Part { texts, earlier_texts: starts, read: None }
+    }
 }
 
-impl TraceSoFar {
-    /// Ingest remembers only the start of a longer text, so later parts need not be longer.
-    const GROWING_BYTES_MAX: usize = 60 << 10;
+fn attribute(view: &RecordsView<'_>, row: usize, key: &str) -> Option<String> {
+    let (_, value) = view.attributes(row).find(|(own, _)| *own == key)?;
+    Some(value.text().into_owned())
+}
 
-    fn of(text: &str) -> TraceSoFar {
-        let first_line = text.lines().next().unwrap_or_default();
-        TraceSoFar { start: XxHash3_64::oneshot(first_line.as_bytes()), bytes: text.len() }
+/// The hashes of the first 0, 1, 2, ... lines of a text.
+fn hashes_of_starts(text: &str) -> Vec<u64> {
+    let compared = &text[..text.floor_char_boundary(COMPARED_BYTES_MAX)];
+    let mut hashes = vec![NO_LINES];
+    for line in compared.lines() {
+        let before = hashes[hashes.len() - 1];
+        hashes.push(XxHash3_64::oneshot_with_seed(before, line.as_bytes()));
     }
+    hashes
+}
 
-    /// Whether it may be an earlier text with further lines.
-    fn extends(self, earlier: TraceSoFar) -> bool {
-        self.start == earlier.start && self.bytes > earlier.bytes.min(Self::GROWING_BYTES_MAX)
-    }
+/// The hashes of the texts that the continuations of a first part may begin with.
+fn texts_of_first_part(view: &RecordsView<'_>, row: usize) -> Vec<u64> {
+    let message = view.message(row).unwrap_or_default();
+
+    // Version 0.2.0 continued this attribute, or else the body.
+    let marked = attribute(view, row, MESSAGE_KEY);
+    let released = marked.as_deref().or(view.body(row)).unwrap_or_default();
+
+    // Tags alone are no part of the text, as in `ERROR -- : [id]` of Rails.
+    let is_tag = |word: &str| word.starts_with('[') && word.ends_with(']');
+    let has_only_tags = message.split_inclusive(']').map(str::trim).all(is_tag);
+
+    let texts = [&message, released].into_iter().chain(has_only_tags.then_some(""));
+    texts.filter_map(|text| hashes_of_starts(text).pop()).collect()
+}
+
+/// Visits the records of a scope that also match a predicate, with their texts.
+fn scan_texts(
+    context: &QueryContext,
+    Scope { query, start, end }: Scope,
+    among: Predicate,
+    mut visit: impl FnMut(&RecordsView<'_>, usize),
+) -> Result<(), QueryError> {
+    let (snapshot, filter) = context.select(&query, start, end)?.derived_without_deadline();
+    let cancelled = context.cancelled();
+    let reader = Reader::new(&snapshot, &cancelled, (start, end));
+    let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME, column::BODY];
+    let keys = [STACK_TRACE_KEY, MESSAGE_KEY].map(str::to_owned).to_vec();
+    let texts = Predicate::Field { field: Field::Attribute(keys), test: FieldTest::Exists };
+    let predicate = Predicate::And(vec![among, filter]);
+    reader.scan(&predicate, &columns, Some(&texts), &mut |view, rows| {
+        rows.iter().for_each(|row| visit(view, *row as usize));
+    })?;
+    context.report.add_failures(reader.coverage().failures);
+    Ok(())
 }
 
 impl ContinuedErrors {
     /// Finds the continuations of a scope.
     pub(super) fn of(context: &QueryContext, all: &Scope) -> Result<ContinuedErrors, QueryError> {
-        let Scope { query, start, end } = all.narrowed(&continues_trace())?;
-        let (snapshot, predicate) = context.select(&query, start, end)?.derived_without_deadline();
-        let cancelled = context.cancelled();
-        let reader = Reader::new(&snapshot, &cancelled, (start, end));
         let mut errors = ContinuedErrors::default();
-        let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME];
-        reader.scan(&predicate, &columns, Some(&predicate), &mut |view, rows| {
-            for row in rows.iter().map(|row| *row as usize) {
-                let services = errors.moments.entry(view.time(row)).or_default();
-                let parts = services.entry(view.service(row).to_owned()).or_default();
-                let whole = view.attributes(row).find(|(key, _)| *key == STACK_TRACE_KEY);
-                let text = whole.map(|(_, value)| value.text()).unwrap_or_default();
-                let part = Part { trace: Some(TraceSoFar::of(&text)), read: None };
-                parts.insert(view.record_id(row), part);
-            }
+        scan_texts(context, all.narrowed(&continues_trace())?, Predicate::All, |view, row| {
+            *errors.part(view, row) = Part::of_continuation(view, row);
         })?;
-        context.report.add_failures(reader.coverage().failures);
         Ok(errors)
+    }
+
+    fn part(&mut self, view: &RecordsView<'_>, row: usize) -> &mut Part {
+        let services = self.moments.entry(view.time(row)).or_default();
+        let parts = services.entry(view.service(row).to_owned()).or_default();
+        parts.entry(view.record_id(row)).or_default()
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -86,6 +133,25 @@ impl ContinuedErrors {
             self.moments.get_mut(&record.time).and_then(|services| services.get_mut(service));
         let part = parts.map(|parts| parts.entry(record.id).or_default());
         part.map(|part| part.read = Some((shape.clone(), record))).is_some()
+    }
+
+    /// Reads the texts of the kept records that are no continuations. Rollups do not have them.
+    pub(super) fn read_first_parts(
+        &mut self,
+        context: &QueryContext,
+        all: &Scope,
+    ) -> Result<(), QueryError> {
+        let parts = self.moments.values().flat_map(HashMap::values).flat_map(BTreeMap::values);
+        let first_parts = parts.filter(|part| part.earlier_texts.is_empty());
+        let records = first_parts.filter_map(|part| part.read.as_ref());
+        let records = Vec::from_iter(records.map(|(_, record)| (record.id, record.time)));
+        if records.is_empty() {
+            return Ok(());
+        }
+        let among = Predicate::Among(Arc::new(records.into_iter().collect()));
+        scan_texts(context, all.narrowed(IS_ERROR)?, among, |view, row| {
+            self.part(view, row).texts = texts_of_first_part(view, row);
+        })
     }
 
     /// Visits the kept records that count: the last part of each error.
@@ -101,25 +167,24 @@ impl ContinuedErrors {
 }
 
 /// The parts of one moment for which no later part stands, unless they continue no error.
-fn counted(parts: BTreeMap<RecordId, Part>) -> Vec<(Shape, Occurrence)> {
-    /// So many errors of one moment may still get further parts.
-    const OPEN_MAX: usize = 256;
+fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occurrence)> {
+    let mut counted: Vec<Option<(Shape, Occurrence)>> = Vec::new();
+    let mut places_by_text: HashMap<u64, Vec<usize>> = HashMap::new();
+    for Part { texts, earlier_texts, read } in parts.into_values() {
+        let Some((shape, record)) = read else { continue };
 
-    let mut counted: Vec<Part> = Vec::new();
-    for part in parts.into_values() {
-        let Some((shape, _)) = &part.read else { continue };
+        // A continuation stands for the latest of the parts with the longest text.
+        let continued = earlier_texts.iter().rev().find_map(|text| {
+            let places = places_by_text.get_mut(text)?;
+            std::iter::from_fn(|| places.pop()).find_map(|at| counted[at].take())
+        });
 
-        // A continuation stands for the latest first part, or for one whose text it extends.
-        let is_continued = |earlier: &Part| {
-            part.trace.is_some_and(|own| earlier.trace.is_none_or(|it| own.extends(it)))
-        };
-        let continued = counted.iter().rev().take(OPEN_MAX).position(is_continued);
-        if let Some(from_end) = continued {
-            counted.remove(counted.len() - 1 - from_end);
-        }
         if shape.is_error || continued.is_some() {
-            counted.push(part);
+            for text in texts {
+                places_by_text.entry(text).or_default().push(counted.len());
+            }
+            counted.push(Some((shape, record)));
         }
     }
-    counted.into_iter().filter_map(|part| part.read).collect()
+    counted.into_iter().flatten()
 }

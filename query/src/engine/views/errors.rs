@@ -150,6 +150,7 @@ impl ShapeCounter {
                 tally.add(shape, record, buckets.of(record.time));
             }
         })?;
+        continued.read_first_parts(context, scope)?;
         continued.for_each_counted(|service, shape, record| {
             let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
             tally.expect("its record was read").add(shape, record, buckets.of(record.time));
