@@ -13,8 +13,11 @@
 
 pub mod labels;
 mod parsers;
+mod shapes;
+mod sources;
 #[cfg(test)]
 mod tests;
+mod word_list;
 mod words;
 mod writer;
 
@@ -63,7 +66,7 @@ fn forms_of(view: &RecordsView<'_>) -> ArrayRef {
             codes.append_null();
             continue;
         };
-        let form = writer.form(row, &line);
+        let form = writer.form(row, line);
         if forms.get_index(code).is_none_or(|last| last != form) {
             code = forms.get_index_of(form).unwrap_or_else(|| forms.insert_full(form.into()).0);
         }

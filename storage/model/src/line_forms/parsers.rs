@@ -46,15 +46,28 @@ fn begins_with_digit(key: &str) -> bool {
 /// Passes the name and the value of each label of a JSON line to `take`. Returns whether the line
 /// begins with a valid object. The labels before an error count.
 pub fn json_labels(line: &str, take: &mut dyn FnMut(&str, &str)) -> bool {
-    nested_labels(line, &mut String::new(), 0, take)
+    json_values(line, &mut |name, json| {
+        label_value(json).into_iter().for_each(|it| take(name, &it))
+    })
+}
+
+/// The same with each value as it is written, also if it is a list or null.
+pub(super) fn json_values<'l>(line: &'l str, take: &mut dyn FnMut(&str, &'l str)) -> bool {
+    nested_values(line, &mut String::new(), 0, take)
+}
+
+/// The value of the label for a value of JSON. A list and null give no label.
+#[inline]
+pub(super) fn label_value(json: &str) -> Option<Cow<'_, str>> {
+    (!json.starts_with(['[', 'n'])).then(|| json_text(json))
 }
 
 /// `name` is that of the label for the object.
-fn nested_labels(
-    json: &str,
+fn nested_values<'l>(
+    json: &'l str,
     name: &mut String,
     depth: usize,
-    take: &mut dyn FnMut(&str, &str),
+    take: &mut dyn FnMut(&str, &'l str),
 ) -> bool {
     let length = name.len();
     each_member(json, &mut |key, value| {
@@ -65,11 +78,10 @@ fn nested_labels(
             name.push('_');
             push_allowed(name, key.trim());
         }
-        match value.as_bytes()[0] {
-            b'{' => return depth < DEPTH_MAX && nested_labels(value, name, depth + 1, take),
-            b'[' | b'n' => {}
-            _ => take(name, &json_text(value)),
+        if value.starts_with('{') {
+            return depth < DEPTH_MAX && nested_values(value, name, depth + 1, take);
         }
+        take(name, value);
         true
     })
 }

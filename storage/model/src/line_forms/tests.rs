@@ -1,5 +1,8 @@
 //! `tests/e2e/grafana/parsers.rs` holds the answers with forms equal to those of the parsers.
 
+use proptest::prelude::*;
+use proptest::sample::select;
+
 use super::*;
 use crate::{LogRow, LogsBuilder, RowIds, TraceId, Value, ValueKind};
 
@@ -75,4 +78,63 @@ fn a_log_that_may_have_lost_its_line_has_no_form() {
     let batch = with_forms(Signal::Logs, logs.finish());
     let view = RecordsView::new(Signal::Logs, &batch);
     assert_eq!([view.line_form(0), view.line_form(1)], [None, Some("text")]);
+}
+
+/// Values of each kind and spelling, and some that are no JSON.
+#[rustfmt::skip]
+const VALUES: [&str; 26] = [
+    "1", "0", "-0", "01", "-", "1.", "1.50", "1.5", "2.0", "1e2", "true", "truer", "null", "[1, 2]",
+    "[", "{}", r#"{"x":1}"#, r#""""#, r#""slow""#, r#""WARN""#, r#""NaN""#, r#""a\"b=c""#,
+    r#""\q""#, r#""\ud800""#, "\"a\tb\"", "\"4bf92f3577b34da6a3ce929d0e0e4736\"",
+];
+
+/// A line with one of few sequences of keys, and its attributes. These may lack a key.
+fn any_log() -> impl Strategy<Value = (String, Vec<(&'static str, Value)>)> {
+    let keys = select(
+        &[
+            ["a", "b.c", "msg"],
+            ["a", "b.c", "trace_id"],
+            ["a", "a", "b_c"],
+            ["b_c", "b.c", "__error__"],
+        ][..],
+    );
+    let value = || prop_oneof![Just(VALUES[0]), select(&VALUES[..])];
+    let end = prop_oneof![8 => Just("}"), 1 => select(&["", "} more"][..])];
+    (keys, [value(), value(), value()], 0..8_usize, end).prop_map(|(keys, values, lacking, end)| {
+        let member = |(key, value): (&str, &str)| match key.split_once('.') {
+            Some((outer, inner)) => format!(r#""{outer}":{{"{inner}":{value}}}"#),
+            None => format!(r#""{key}": {value}"#),
+        };
+        let members = Vec::from_iter(keys.into_iter().zip(values).map(member));
+        let stored = values.map(|json| Value::from_json(json).unwrap_or(Value::Empty));
+        let attributes = keys.into_iter().zip(stored).enumerate().filter(|(at, _)| *at != lacking);
+        (format!("{{{}{end}", members.join(",")), attributes.map(|(_, it)| it).collect())
+    })
+}
+
+proptest! {
+    #[test]
+    fn a_shape_gives_the_form_that_the_parser_gives(
+        all in prop::collection::vec(any_log(), 1..60),
+    ) {
+        let mut logs = LogsBuilder::with_capacity(0);
+        for (line, attributes) in &all {
+            attributes.iter().for_each(|(key, value)| logs.attributes().push(key, value));
+            logs.append(&LogRow {
+                ids: RowIds { trace_id: TraceId::from_hex(TRACE), ..RowIds::default() },
+                severity_text: "WARN",
+                body: Some((ValueKind::String, "slow")),
+                app_line: Some(line),
+                ..LogRow::default()
+            });
+        }
+        let batch = with_forms(Signal::Logs, logs.finish());
+        let view = RecordsView::new(Signal::Logs, &batch);
+        for (row, (line, _)) in all.iter().enumerate() {
+            // A line that does not borrow from its batch has no shape.
+            let mut writer = FormWriter::new(&view);
+            let parsed = writer.form(row, line.clone().into());
+            prop_assert_eq!(view.line_form(row), Some(parsed), "{}", line);
+        }
+    }
 }
