@@ -48,6 +48,9 @@ pub(super) struct IndexCoverage {
     /// Whether the index has the path of a request also without its query.
     #[serde(default)]
     pub(super) paths: bool,
+    /// What follows the digits of its numbers, such as `ms`; none if there are too many to list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) number_endings: Option<BTreeSet<String>>,
     /// Every resource in the shard, as typed JSON; none if there are too many to list. They are
     /// very similar, and plain they took a quarter of the footer region.
     #[serde(serialize_with = "packed", deserialize_with = "unpacked")]
@@ -94,6 +97,7 @@ impl IndexCoverageBuilder {
             beside_bodies: true,
             keys: false,
             paths: true,
+            number_endings: None,
             resources: all.then(|| self.resources.into_iter().collect()),
         }
     }

@@ -1,5 +1,7 @@
 //! Decides which words are terms of the dictionary, and truncates long ones.
 
+use std::collections::BTreeSet;
+
 /// The maximum length of a term.
 const WORD_BYTES_MAX: usize = 64;
 
@@ -22,9 +24,15 @@ pub(super) fn is_number(word: &str) -> bool {
 }
 
 /// Whether this text can be part of a number. Then the dictionary alone does not determine which
-/// words contain it.
-pub(super) fn may_be_in_number(part: &str) -> bool {
-    is_hexadecimal(part) || has_short_ending(part)
+/// words contain it. `endings` has the [`ending`] of every number, if they are known.
+pub(super) fn may_be_in_number(part: &str, endings: Option<&BTreeSet<String>>) -> bool {
+    let Some(own) = ending(part) else { return true };
+    has_short_ending(part) && endings.is_none_or(|all| all.iter().any(|it| it.contains(own)))
+}
+
+/// What follows the digits of a number, such as the `ms` of `10ms`. None if it is hexadecimal.
+pub(super) fn ending(number: &str) -> Option<&str> {
+    (!is_hexadecimal(number)).then(|| number.trim_start_matches(|c: char| c.is_ascii_digit()))
 }
 
 /// The lengths of ids in hexadecimal digits, each with the term for a page that has a longer
@@ -56,11 +64,16 @@ mod tests {
             assert!(is_number(word), "{word}");
             let parts = (0..word.len())
                 .flat_map(|start| (start..=word.len()).map(move |end| &word[start..end]));
-            assert!(parts.into_iter().all(may_be_in_number), "{word}");
+            let endings = BTreeSet::from_iter(ending(word).map(str::to_owned));
+            for part in parts {
+                assert!(may_be_in_number(part, None), "{part} of {word}");
+                assert!(may_be_in_number(part, Some(&endings)), "{part} of {word}");
+            }
         }
         for word in ["timeout", "timeout3", "feed", "über", "ms10", "5timeouts"] {
             assert!(!is_number(word), "{word}");
         }
-        assert!(!may_be_in_number("timeo"));
+        assert!(!may_be_in_number("timeo", None));
+        assert!(!may_be_in_number("out", Some(&["ms".to_owned()].into())));
     }
 }

@@ -1,7 +1,7 @@
 //! Chooses the frequent words by which a scan tests bodies instead of whole lines.
 
 use super::regex::{self, RequiredLiteral};
-use super::{Candidates, ShardIndex, words_beside_bodies};
+use super::{Candidates, KnownLiterals, ShardIndex, words_beside_bodies};
 use crate::model::{is_plain_text, terms_of_word};
 use crate::predicate::TextTest;
 use crate::shard::fingerprint_index::Fingerprint;
@@ -29,9 +29,39 @@ impl ShardIndex {
         &self,
         test: &TextTest,
     ) -> Result<Vec<BodyWords>, ShardError> {
+        if !self.cover.beside_bodies {
+            return Ok(Vec::new());
+        }
+        let mut alternatives = alternatives_of(test);
+        if alternatives.len() == 1 {
+            return self.body_words_of(alternatives.remove(0));
+        }
+
+        // A match has a word of one alternative, or is among its rows.
+        let mut any = BodyWords { words: Vec::new(), other_rows: RowRanges::default() };
+        let mut known = KnownLiterals::new();
+        for literals in alternatives {
+            let own = match self.with_literals(&literals, &mut known)? {
+                Candidates::Rows(other_rows) => Some(BodyWords { words: Vec::new(), other_rows }),
+                Candidates::All => {
+                    self.body_words_of(literals)?.into_iter().min_by_key(|it| it.other_rows.len())
+                }
+            };
+            let Some(BodyWords { words, other_rows }) = own else { return Ok(Vec::new()) };
+            any.words.extend(words);
+            any.other_rows = any.other_rows.or(&other_rows);
+        }
+        any.words.sort_unstable();
+        any.words.dedup();
+        Ok(Vec::from_iter(Some(any).filter(|any| !any.words.is_empty())))
+    }
+
+    /// What holds for each text with all of these literals.
+    fn body_words_of(
+        &self,
+        mut literals: Vec<RequiredLiteral>,
+    ) -> Result<Vec<BodyWords>, ShardError> {
         let mut all = Vec::new();
-        let mut literals = literals_of(test);
-        literals.retain(|_| self.cover.beside_bodies);
         // A part of a word needs the whole dictionary.
         literals.sort_by_key(|literal| matches!(literal, RequiredLiteral::Within(_)));
         for literal in literals.into_iter().take(WORDS_MAX) {
@@ -64,16 +94,19 @@ impl ShardIndex {
     }
 }
 
-/// What the terms of each match have.
-fn literals_of(test: &TextTest) -> Vec<RequiredLiteral> {
+/// The terms of each match have all literals of one of these lists.
+fn alternatives_of(test: &TextTest) -> Vec<Vec<RequiredLiteral>> {
     let (words, is_open) = match test {
         TextTest::Word(word) => (std::slice::from_ref(word), false),
         TextTest::Prefix(prefix) => (std::slice::from_ref(prefix), true),
         TextTest::Phrase(words) => (words.as_slice(), false),
         TextTest::PhrasePrefix(words) => (words.as_slice(), true),
-        TextTest::Regex(regex) | TextTest::Stars(regex) => return regex::required(regex.as_str()),
+        TextTest::Regex(regex) | TextTest::Stars(regex) => {
+            return regex::alternatives(regex.as_str());
+        }
     };
     let mut terms: Vec<&str> = words.iter().flat_map(|word| terms_of_word(word)).collect();
     let last = terms.pop_if(|_| is_open).map(|last| RequiredLiteral::Within(last.to_owned()));
-    terms.into_iter().map(|term| RequiredLiteral::Word(term.to_owned())).chain(last).collect()
+    let whole = terms.into_iter().map(|term| RequiredLiteral::Word(term.to_owned()));
+    vec![whole.chain(last).collect()]
 }

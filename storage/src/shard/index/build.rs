@@ -219,7 +219,8 @@ impl IndexBuilder {
     pub(in crate::shard) fn finish(mut self) -> Result<BuiltIndex, ShardError> {
         let (_, fields) = schema();
         let directory = RamDirectory::create();
-        let cover = IndexCoverage { keys: self.lists_keys, ..self.cover.finish() };
+        let number_endings = self.words.number_endings.take();
+        let cover = IndexCoverage { keys: self.lists_keys, number_endings, ..self.cover.finish() };
         for (word, page) in self.words.postings.frequent_beside_bodies() {
             self.pages.add_to_page(Fingerprint::of_value(words_beside_bodies(), word), page);
         }

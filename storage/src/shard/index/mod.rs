@@ -8,6 +8,7 @@ mod regex;
 mod substrings;
 mod words;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -109,6 +110,9 @@ impl Candidates {
         Candidates::Rows(RowRanges::default())
     }
 }
+
+/// The rows of the literals that were searched.
+type KnownLiterals = BTreeMap<RequiredLiteral, Candidates>;
 
 /// Whether the words in an index narrow a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -314,15 +318,40 @@ impl ShardIndex {
                 let last = self.narrow_text(&TextTest::Prefix(last.clone()), words)?;
                 Ok(self.all_of(whole.iter().flat_map(|word| terms_of_word(word)))?.and(last))
             }
-            TextTest::Regex(regex) | TextTest::Stars(regex) => regex::required(regex.as_str())
-                .iter()
-                .try_fold(Candidates::All, |narrowed, required| {
-                    Ok(narrowed.and(match required {
-                        RequiredLiteral::Word(word) => self.word(word)?,
-                        RequiredLiteral::Within(part) => self.words_with(part, &mut |_| false)?,
-                    }))
-                }),
+            TextTest::Regex(regex) | TextTest::Stars(regex) => {
+                let mut known = KnownLiterals::new();
+                let mut narrowed = Candidates::none();
+                for literals in regex::alternatives(regex.as_str()) {
+                    narrowed = narrowed.or(self.with_literals(&literals, &mut known)?);
+                    if narrowed == Candidates::All {
+                        break;
+                    }
+                }
+                Ok(narrowed)
+            }
         }
+    }
+
+    /// Rows that may have all of these literals. The alternatives of an expression share many.
+    fn with_literals(
+        &self,
+        literals: &[RequiredLiteral],
+        known: &mut KnownLiterals,
+    ) -> Result<Candidates, ShardError> {
+        let mut narrowed = Candidates::All;
+        for literal in literals {
+            let rows = match (known.get(literal), literal) {
+                (Some(rows), _) => rows.clone(),
+                (None, RequiredLiteral::Word(word)) => self.word(word)?,
+                (None, RequiredLiteral::Within(part)) => self.words_with(part, &mut |_| false)?,
+            };
+            known.insert(literal.clone(), rows.clone());
+            narrowed = narrowed.and(rows);
+            if narrowed == Candidates::none() {
+                break;
+            }
+        }
+        Ok(narrowed)
     }
 
     fn narrow_field(
@@ -509,7 +538,7 @@ impl ShardIndex {
 
     fn words_with_prefix(&self, prefix: &str) -> Result<Candidates, ShardError> {
         let prefix = truncated(prefix);
-        if may_be_in_number(prefix) {
+        if self.may_be_in_number(prefix) {
             return Ok(Candidates::All);
         }
         let inverted = self.segment.inverted_index(self.fields.word)?;
@@ -526,10 +555,15 @@ impl ShardIndex {
         Ok(Candidates::Rows(RowRanges::of_rows(rows)))
     }
 
+    /// Whether a number of this shard may contain a text.
+    fn may_be_in_number(&self, part: &str) -> bool {
+        may_be_in_number(part, self.cover.number_endings.as_ref())
+    }
+
     /// Rows with a number that contains this text.
     fn numbers_with(&self, part: &str) -> Result<Candidates, ShardError> {
         match LONGER_NUMBERS.iter().rfind(|(length, _)| part.len() >= *length) {
-            _ if !may_be_in_number(part) => Ok(Candidates::none()),
+            _ if !self.may_be_in_number(part) => Ok(Candidates::none()),
             Some((_, longer)) if self.cover.long_numbers => {
                 Ok(self.word(part)?.or(self.find(Fingerprint::of_value(number_words(), longer))?))
             }

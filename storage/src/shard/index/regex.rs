@@ -1,9 +1,11 @@
 //! Extracts the words that every match of a regular expression contains.
 //!
-//! It extracts only literal text that every match contains. For example `payment (declined|failed)
-//! for` requires the word `payment`. A word with a non-alphanumeric character on both sides is a
-//! complete word of the text; a word at the edge of the literal text may be part of a longer one.
-//! Alternations are skipped, because a branch may contain no word.
+//! It extracts only literal text. For example `payment (declined|failed) for` has two
+//! *alternatives*, and each match contains all words of one of them. A word with a non-alphanumeric
+//! character on both sides is a complete word of the text; a word at the edge of the literal text
+//! may be part of a longer one.
+
+use std::collections::BTreeSet;
 
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 
@@ -16,15 +18,19 @@ pub(super) enum RequiredLiteral {
     Within(String),
 }
 
-/// The words that every match needs; empty if there are none.
-pub(super) fn required(expression: &str) -> Vec<RequiredLiteral> {
-    let Ok(hir) = regex_syntax::parse(expression) else { return Vec::new() };
-    let mut pieces = vec![Piece::default()];
-    collect(&hir, &mut pieces);
-    let mut words: Vec<RequiredLiteral> = pieces.iter().flat_map(Piece::words).collect();
-    words.sort();
-    words.dedup();
-    words
+/// Each alternative costs searches in the dictionary. Choices that would give more are skipped.
+const ALTERNATIVES_MAX: usize = 16;
+
+/// The words of each alternative. One without words may match any text.
+pub(super) fn alternatives(expression: &str) -> Vec<Vec<RequiredLiteral>> {
+    let Ok(hir) = regex_syntax::parse(expression) else { return vec![Vec::new()] };
+    let words_of = |pieces: Vec<Piece>| {
+        let words: BTreeSet<RequiredLiteral> = pieces.iter().flat_map(Piece::words).collect();
+        Vec::from_iter(words)
+    };
+    let all = extended(vec![vec![Piece::default()]], &hir, ALTERNATIVES_MAX);
+    let all: BTreeSet<Vec<RequiredLiteral>> = all.into_iter().map(words_of).collect();
+    Vec::from_iter(all)
 }
 
 /// Contiguous literal text, and whether words are known to end at its edges. It is split into words
@@ -37,34 +43,50 @@ struct Piece {
     word_ends: bool,
 }
 
-/// Appends the literal text of the expression to the last piece, or starts new ones.
-fn collect(hir: &Hir, pieces: &mut Vec<Piece>) {
+/// Continues each alternative with an expression. Returns at most `count_max` alternatives.
+fn extended(mut all: Vec<Vec<Piece>>, hir: &Hir, count_max: usize) -> Vec<Vec<Piece>> {
+    let mut each = |change: &dyn Fn(&mut Vec<Piece>)| all.iter_mut().for_each(change);
     match hir.kind() {
         HirKind::Empty => {}
         HirKind::Literal(literal) => match std::str::from_utf8(&literal.0) {
-            Ok(text) => text.chars().for_each(|c| push(c, pieces)),
-            Err(_) => gap(pieces),
+            Ok(text) => each(&|pieces| text.chars().for_each(|c| push(c, pieces))),
+            Err(_) => each(&gap),
         },
         HirKind::Class(class) => match one_letter(class) {
-            Some(letter) => push(letter, pieces),
-            None if is_separator(class) => push(' ', pieces),
-            None => gap(pieces),
+            Some(letter) => each(&|pieces| push(letter, pieces)),
+            None if is_separator(class) => each(&|pieces| push(' ', pieces)),
+            None => each(&gap),
         },
-        HirKind::Look(look) => edge(*look, pieces),
-        HirKind::Capture(capture) => collect(&capture.sub, pieces),
-        HirKind::Concat(parts) => parts.iter().for_each(|part| collect(part, pieces)),
-        HirKind::Repetition(repetition) => {
+        HirKind::Look(look) => each(&|pieces| edge(*look, pieces)),
+        HirKind::Capture(capture) => return extended(all, &capture.sub, count_max),
+        HirKind::Concat(parts) => {
+            return parts.iter().fold(all, |all, part| extended(all, part, count_max));
+        }
+        HirKind::Alternation(choices) => return with_choices(all, choices, count_max),
+        HirKind::Repetition(repetition) => match (repetition.min, repetition.max) {
+            (0, Some(1)) => {
+                return with_choices(all, &[Hir::empty(), (*repetition.sub).clone()], count_max);
+            }
+            (0, _) => each(&gap),
             // One occurrence is certain, the number is not: the text before a repetition may not be
             // adjacent to the text after it.
-            if repetition.min > 0 {
-                collect(&repetition.sub, pieces);
+            _ => {
+                all = extended(all, &repetition.sub, count_max);
+                all.iter_mut().for_each(gap);
             }
-            if repetition.min != 1 || repetition.max != Some(1) {
-                gap(pieces);
-            }
-        }
-        HirKind::Alternation(_) => gap(pieces),
+        },
     }
+    all
+}
+
+/// Continues each alternative with each of some expressions, if there is room for them.
+fn with_choices(mut all: Vec<Vec<Piece>>, choices: &[Hir], count_max: usize) -> Vec<Vec<Piece>> {
+    let share = count_max / choices.len().max(1);
+    if all.len() > share {
+        all.iter_mut().for_each(gap);
+        return all;
+    }
+    choices.iter().flat_map(|choice| extended(all.clone(), choice, share)).collect()
 }
 
 fn push(letter: char, pieces: &mut [Piece]) {
@@ -144,14 +166,21 @@ impl Piece {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
     use super::*;
 
     fn check(expression: &str, expected: &str) {
-        let words = required(expression).into_iter().map(|word| match word {
-            RequiredLiteral::Word(word) => word,
-            RequiredLiteral::Within(part) => format!("*{part}*"),
-        });
-        assert_eq!(words.collect::<Vec<_>>().join(" "), expected, "{expression}");
+        let shown = |words: Vec<RequiredLiteral>| {
+            let words = words.into_iter().map(|word| match word {
+                RequiredLiteral::Word(word) => word,
+                RequiredLiteral::Within(part) => format!("*{part}*"),
+            });
+            Vec::from_iter(words).join(" ")
+        };
+        let all = Vec::from_iter(alternatives(expression).into_iter().map(shown));
+        assert_eq!(all.join(" | "), expected, "{expression}");
     }
 
     #[test]
@@ -159,17 +188,29 @@ mod tests {
         check("connection refused", "*connection* *refused*");
         check("a connection refused by", "connection refused *a* *by*");
         check("^GET /cart", "get *cart*");
-        check("conn(ection)? refused", "*conn* *refused*");
+        check("conn(ection)? refused", "*conn* *refused* | *connection* *refused*");
     }
 
     #[test]
     fn only_what_every_match_holds_is_required() {
-        check("timeout|refused", "");
+        check("timeout|refused", "*refused* | *timeout*");
+        check("timeout|[0-9]+", " | *timeout*");
         check("quaran[t]ine.*[0-9]+ done$", "done *quarantine*");
         check("(?i)Payment DECLINED for", "declined *for* *payment*");
-        check("retr(y|ies) in", "*in* *retr*");
+        check("retr(y|ies) in", "*in* *retries* | *in* *retry*");
         check("a+b", "*a* *b*");
-        check("x{2}y?", "*x*");
+        check("x{2}y*", "*x*");
+    }
+
+    /// Whether a text has all words of one alternative.
+    fn has_an_alternative(expression: &str, text: &str) -> bool {
+        let mut words = Vec::new();
+        crate::model::runs_lowercase(text, |word| words.push(word.to_owned()));
+        let has = |required: &RequiredLiteral| match required {
+            RequiredLiteral::Word(wanted) => words.contains(wanted),
+            RequiredLiteral::Within(part) => words.iter().any(|word| word.contains(part)),
+        };
+        alternatives(expression).iter().any(|all| all.iter().all(has))
     }
 
     #[test]
@@ -183,17 +224,33 @@ mod tests {
             let regex = regex::Regex::new(expression).unwrap();
             for text in texts {
                 assert!(regex.is_match(text));
-                let mut words = Vec::new();
-                crate::model::runs_lowercase(text, |word| words.push(word.to_owned()));
-                for required in required(expression) {
-                    let held = match &required {
-                        RequiredLiteral::Word(wanted) => words.contains(wanted),
-                        RequiredLiteral::Within(part) => {
-                            words.iter().any(|word| word.contains(part))
-                        }
-                    };
-                    assert!(held, "{required:?} of {expression} in {text}");
-                }
+                assert!(has_an_alternative(expression, text), "{expression} in {text}");
+            }
+        }
+    }
+
+    fn any_expression() -> impl Strategy<Value = String> {
+        let atom = select(&["a", "b", "ab", " ", "[ab]", "[ -]", ".", "^", "$", r"\b"][..]);
+        atom.prop_map(str::to_owned).prop_recursive(4, 24, 4, |inner| {
+            let several = || prop::collection::vec(inner.clone(), 2..5);
+            prop_oneof![
+                several().prop_map(|parts| parts.concat()),
+                several().prop_map(|choices| format!("({})", choices.join("|"))),
+                (inner.clone(), "[?*+]").prop_map(|(part, sign)| format!("({part}){sign}")),
+            ]
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn every_match_has_the_words_of_an_alternative(
+            expression in any_expression(),
+            texts in prop::collection::vec("[ab -]{0,8}", 30),
+        ) {
+            prop_assert!(alternatives(&expression).len() <= ALTERNATIVES_MAX);
+            let regex = regex::Regex::new(&expression).unwrap();
+            for text in texts.iter().filter(|text| regex.is_match(text)) {
+                prop_assert!(has_an_alternative(&expression, text), "{:?}", text);
             }
         }
     }

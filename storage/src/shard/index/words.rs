@@ -1,20 +1,25 @@
 //! Adds the words of texts to the index of a shard: numbers to its pages, and other words to its
 //! postings.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::model::{for_each_ascii_run, for_each_term};
 use crate::shard::fingerprint_index::{FieldKey, Fingerprint, FingerprintIndexBuilder};
 use crate::shard::postings::{Postings, TermNumber, TermPlace};
-use crate::shard::word_terms::{LONGER_NUMBERS, is_number, truncated};
+use crate::shard::word_terms::{LONGER_NUMBERS, ending, is_number, truncated};
 
 /// Two to this power is the number of recent words.
 const RECENT_BITS: u32 = 11;
+/// The footer lists at most so many endings of numbers.
+const ENDINGS_MAX: usize = 128;
 
 /// Collects words. Most words of a row were in one of the rows before it, as the keys of JSON
 /// lines are. So it remembers what recent short words have become.
 pub(super) struct WordsBuilder {
     pub(super) postings: Postings,
+    /// None if there are too many.
+    pub(super) number_endings: Option<BTreeSet<String>>,
     /// Words as they were written, by their hashes.
     recent: Box<[(ShortWord, Added); 1 << RECENT_BITS]>,
     numbers: FieldKey,
@@ -37,6 +42,7 @@ impl WordsBuilder {
     pub(super) fn new(rows: usize) -> WordsBuilder {
         WordsBuilder {
             postings: Postings::new(rows),
+            number_endings: Some(BTreeSet::new()),
             recent: Box::new([([0; 2], Added::Number(0)); 1 << RECENT_BITS]),
             numbers: super::number_words(),
             lower: String::new(),
@@ -89,8 +95,19 @@ impl WordsBuilder {
         // A regular expression may look for the text after a long digest.
         if word.len() < whole.len() && !is_number(whole) {
             self.postings.add(word, at);
+        } else {
+            self.add_ending(whole);
         }
         Added::Number(at.page)
+    }
+
+    fn add_ending(&mut self, number: &str) {
+        if let Some(known) = &mut self.number_endings
+            && let Some(own) = ending(number).filter(|own| !known.contains(*own))
+        {
+            known.insert(own.to_owned());
+            self.number_endings.take_if(|known| known.len() > ENDINGS_MAX);
+        }
     }
 }
 

@@ -101,6 +101,7 @@ mod tests {
     use proptest::sample::select;
     use regex::Regex;
 
+    use super::super::unwanted_texts::UnwantedTexts;
     use super::*;
     use crate::model::message::place_of;
     use crate::model::{LogRow, LogsBuilder, Signal, UnixNanos, ValueKind};
@@ -140,6 +141,7 @@ mod tests {
             TextTest::PhrasePrefix(words(["cache", "h"])),
             TextTest::Stars(Regex::new(r"(?i)\S*ach\S*").unwrap()),
             TextTest::Regex(Regex::new("^cache").unwrap()),
+            TextTest::Regex(Regex::new("cached? ?hit|reach|超时").unwrap()),
         ];
         tests.map(Predicate::Text).into()
     }
@@ -179,10 +181,16 @@ mod tests {
         ) {
             let reader = shard(&rows);
             let wanted = RowRanges::of(first..rows.len() as u32);
-            for test in tests() {
-                let Some(found) = by_bodies(&reader, &test, &wanted) else {
-                    continue;
-                };
+            let of_one = |test: Predicate| Some((by_bodies(&reader, &test, &wanted)?, test));
+            let of_negated = |pair: &[Predicate]| {
+                let filter = Predicate::Not(Box::new(Predicate::Or(pair.to_vec())));
+                let unwanted = UnwantedTexts::of(&reader, &[&filter]);
+                let found = unwanted.run((&reader, ShardReader::read), &wanted, &|| false);
+                (found.unwrap().unwrap(), unwanted.any)
+            };
+            let tests = tests();
+            let negated = tests.windows(2).map(of_negated);
+            for (found, test) in tests.iter().cloned().filter_map(of_one).chain(negated) {
                 let mut expected = Vec::new();
                 let read = reader.read(&wanted, Projection::Records, &mut |view, numbers| {
                     let rows = (0..view.len()).filter(|row| test.matches(view, *row));

@@ -9,6 +9,7 @@ pub(crate) mod segments;
 pub(crate) mod source;
 mod staged_filter;
 pub(crate) mod time_range;
+mod unwanted_texts;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use super::bodies::{BodyMatches, BodyTest};
+use super::unwanted_texts::{UnwantedTexts, is_unwanted_text};
 use crate::model::{RecordsView, Within};
 use crate::predicate::{
     Comparison, Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_rows,
@@ -33,6 +34,8 @@ pub(crate) struct FilterSteps<'a> {
     alone: Vec<FilterStep<'a>>,
     /// Negated filters are evaluated together, last, because they are rarely selective.
     last: Vec<&'a Predicate>,
+    /// But those that search whole lines first ask the index and the bodies.
+    unwanted_texts: Vec<&'a Predicate>,
     /// The number of rows in the pages that were read so far.
     rows_read: AtomicU64,
 }
@@ -48,7 +51,10 @@ struct FilterStep<'a> {
 }
 
 /// What a scan knows of the filters with a separate step in one shard.
-pub(crate) struct ShardFilters(Vec<ShardFilter>);
+pub(crate) struct ShardFilters {
+    alone: Vec<ShardFilter>,
+    unwanted_texts: OnceCell<UnwantedTexts>,
+}
 
 struct ShardFilter {
     /// Whether all candidates are known to pass it.
@@ -61,11 +67,12 @@ impl<'a> FilterSteps<'a> {
         let all = predicate.conditions();
         let (last, mut first): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|condition| matches!(condition, Predicate::Not(_)));
+        let (unwanted_texts, last) = last.into_iter().partition(|it| is_unwanted_text(it));
         first.sort_by_key(|condition| weight(condition));
         let alone = first
             .into_iter()
             .map(|predicate| FilterStep { predicate, is_unselective: AtomicBool::new(false) });
-        FilterSteps { alone: alone.collect(), last, rows_read: AtomicU64::new(0) }
+        FilterSteps { alone: alone.collect(), last, unwanted_texts, rows_read: AtomicU64::new(0) }
     }
 
     /// Begins a shard, and returns its rows that may match. Only these may be read.
@@ -90,7 +97,7 @@ impl<'a> FilterSteps<'a> {
     pub(super) fn in_shard(&self, decided: &[bool]) -> ShardFilters {
         let is_decided = (0..self.alone.len()).map(|at| decided.get(at) == Some(&true));
         let filter = |is_decided| ShardFilter { is_decided, of_bodies: OnceCell::new() };
-        ShardFilters(is_decided.map(filter).collect())
+        ShardFilters { alone: is_decided.map(filter).collect(), unwanted_texts: OnceCell::new() }
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
@@ -106,7 +113,7 @@ impl<'a> FilterSteps<'a> {
         let around = reader.rows_around(&rows);
         let keeps_pages = self.rows_read.fetch_add(around, Relaxed) + around < KEPT_ROWS;
         let read = if keeps_pages { ShardReader::read } else { ShardReader::read_once };
-        let undecided = self.alone.iter().zip(&filters.0).filter(|(_, own)| !own.is_decided);
+        let undecided = self.alone.iter().zip(&filters.alone).filter(|(_, own)| !own.is_decided);
         for (FilterStep { predicate, is_unselective }, own) in undecided {
             if rows.is_empty() {
                 return Ok(true);
@@ -135,6 +142,22 @@ impl<'a> FilterSteps<'a> {
                 is_unselective.store(true, Relaxed);
             }
             rows = left;
+        }
+        if !self.unwanted_texts.is_empty() && !rows.is_empty() {
+            let of_shard = || UnwantedTexts::of(reader, &self.unwanted_texts);
+            let unwanted = filters.unwanted_texts.get_or_init(of_shard);
+            let found = unwanted.run((reader, read), &rows, cancelled)?;
+            let Some(BodyMatches { matching, undecided }) = found else { return Ok(false) };
+            rows = rows.without(&matching);
+            if undecided == rows {
+                together.extend(&self.unwanted_texts);
+            } else {
+                let Some(others) = left_by(&unwanted.any, reader, read, &undecided, cancelled)?
+                else {
+                    return Ok(false);
+                };
+                rows = rows.without(&others);
+            }
         }
         let predicate =
             Predicate::And(together.into_iter().map(|condition| reader.known(condition)).collect());
