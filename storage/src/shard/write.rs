@@ -50,6 +50,8 @@ const CHUNK_ROWS: usize = 8_192;
 const DICTIONARY_BYTES_MAX: usize = 128 << 10;
 /// The same for the templates of applications' lines. One of them names all keys of its lines.
 const TEMPLATE_DICTIONARY_BYTES_MAX: usize = 1 << 20;
+/// The same for resources. Without the dictionary, each row would have a copy of its resource.
+const RESOURCE_DICTIONARY_BYTES_MAX: usize = 4 << 20;
 /// The same for request ids that stand in several sections.
 const ID_DICTIONARY_BYTES_MAX: usize = 512 << 10;
 /// The footer lists the keys of the general column if there are at most this many.
@@ -404,6 +406,10 @@ fn properties(
         .set_column_dictionary_page_size_limit(
             ColumnPath::from(APP_TEMPLATE_COLUMN),
             TEMPLATE_DICTIONARY_BYTES_MAX,
+        )
+        .set_column_dictionary_page_size_limit(
+            ColumnPath::from(column::RESOURCE),
+            RESOURCE_DICTIONARY_BYTES_MAX,
         )
         .set_statistics_enabled(EnabledStatistics::None)
         .set_column_statistics_enabled(ColumnPath::from(time), EnabledStatistics::Page);
