@@ -18,6 +18,8 @@ pub(super) struct TextPatterns {
     /// What stands before the value in the most frequent match. It needs no groups, which take
     /// several times as long as the search.
     listed_key: Regex,
+    /// The same for the id of a trace or a span in hexadecimal.
+    context_key: Regex,
 }
 
 impl TextPatterns {
@@ -61,6 +63,7 @@ impl TextPatterns {
         TextPatterns {
             any: compile(&pattern),
             listed_key: compile(&format!("^(?:{listed}){between}")),
+            context_key: compile(&format!("^(?:x-b3-|otel[._])?(?:trace|span)[-_.]?id{between}")),
         }
     }
 
@@ -81,6 +84,11 @@ impl TextPatterns {
             at = matched.end();
             if let Some((between, value)) = self.listed_pair(matched.as_str()) {
                 at -= take_request(between, value, found);
+                continue;
+            }
+            if let Some(key) = self.context_key.find(matched.as_str()) {
+                let (key, value) = matched.as_str().split_at(key.end());
+                take_context_id(key, value, found);
                 continue;
             }
             let Some(captures) = self.any.captures_at(text, matched.start()) else { break };
@@ -117,6 +125,15 @@ pub(super) fn may_name_id(text: &str) -> bool {
         || text.len() >= XRAY_BYTES
             && text.contains('-')
             && (text.len() != UUID_BYTES || text.as_bytes()[8] != b'-')
+}
+
+/// Takes the id of a trace or a span. Only the key of a span has a `p`.
+fn take_context_id(key: &str, value: &str, found: &mut FoundIds) {
+    if key.contains(['p', 'P']) {
+        found.spans.extend(parse_span(value).map(|id| (IdSource::Text, id)));
+    } else if let Some(id) = parse_trace(value) {
+        found.trace(IdSource::Text, id);
+    }
 }
 
 /// Takes the word behind the key of a request id. Returns how many of its bytes to search again.

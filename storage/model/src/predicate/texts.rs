@@ -109,14 +109,22 @@ fn visit_texts(
 fn place_in(line: &str, text: &str) -> Option<usize> {
     /// A shorter text is split into words in less time than it is searched.
     const SEARCHED_BYTES_MIN: usize = 64;
+    const CANDIDATES_MAX: usize = 4;
     if line == text {
         return Some(0);
     }
-    let is_quoted =
-        |at: &usize| line[..*at].ends_with('"') && line[at + text.len()..].starts_with('"');
-    (text.len() >= SEARCHED_BYTES_MIN && text.is_ascii())
-        .then(|| line.find(text))?
-        .filter(is_quoted)
+    if text.len() < SEARCHED_BYTES_MIN || !text.is_ascii() {
+        return None;
+    }
+
+    // A searcher for the whole text takes longer to build than to run. Only quotes are tried, and
+    // few, so that the work grows only with the line.
+    let starts = memchr::memchr_iter(b'"', line.as_bytes()).map(|quote| quote + 1);
+    let (head, line_bytes) = (&text.as_bytes()[..8], line.as_bytes());
+    let candidates = starts.filter(|at| line_bytes[*at..].starts_with(head));
+    candidates
+        .take(CANDIDATES_MAX)
+        .find(|at| line[*at..].strip_prefix(text).is_some_and(|rest| rest.starts_with('"')))
 }
 
 pub(super) fn some_text(
