@@ -1,13 +1,14 @@
 //! Handles a request: receive, decode (which finds ids and validates), drop and redact, append,
 //! acknowledge.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use ::http::Extensions;
 use needle_storage::model::{Signal, Tenant};
 use needle_storage::{
     AccountLabels, AppendError, InFlightRecords, PreparedWrite, RawRequest, RecordAccounting,
-    RepeatedRequest, Store, WriteRequest, WriteResult,
+    RepeatedRequest, Room, Store, WriteRequest, WriteResult,
 };
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::registry::Registry;
@@ -27,6 +28,10 @@ use crate::policy::PolicyOutcome;
 use crate::settings::{IngestSettings, MetricsPolicy};
 use crate::tenant_limits::{ByteReservation, TenantLimits};
 use crate::validate::{Rejections, describe_reasons, records_name};
+
+/// The task of a request decodes a body up to this size itself. That takes a fraction of a
+/// millisecond, and handing it to another thread would take as long as decoding a few lines.
+const IN_PLACE_BYTES_MAX: usize = 4 << 10;
 
 /// Receives records over the network and appends them to a store. Cheap to clone.
 #[derive(Clone)]
@@ -72,11 +77,11 @@ impl PreparedBatch {
 }
 
 impl WriteTarget {
-    fn check_accepting(&self) -> Result<(), AppendError> {
+    async fn wait_for_room(&self, body_bytes: usize) -> Result<Option<Room>, AppendError> {
         match self {
-            WriteTarget::Store(store) => store.check_accepting(),
+            WriteTarget::Store(store) => store.wait_for_room(body_bytes).await.map(Some),
             #[cfg(test)]
-            WriteTarget::Memory(_) => Ok(()),
+            WriteTarget::Memory(_) => Ok(None),
         }
     }
 
@@ -310,7 +315,7 @@ impl Ingest {
         let source = RequestLabels { signal: signal.as_str(), transport: transport.0 };
         let metrics = &self.inner.metrics;
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
-        self.inner.target.check_accepting()?;
+        let room = self.inner.target.wait_for_room(request.body.len()).await?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
         let has_key = idempotency_key.is_some();
         let DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready } =
@@ -330,6 +335,7 @@ impl Ingest {
         metrics.count_policy(&self.settings().policy, &outcome);
         // Only a sender that chooses its keys can have deleted records stored again.
         let repeat = ready.as_ref().filter(|_| has_key).and_then(PreparedBatch::as_repeat);
+        drop(room);
         let written = match ready {
             Some(ready) => self.inner.target.append(ready, entry).await,
             None => Ok(WriteResult { stored: 0, deduplicated: 0 }),
@@ -369,9 +375,13 @@ impl Ingest {
             crate::notes::note_any_age(&mut request);
         }
         let (letter, inner) = (request.clone(), self.inner.clone());
-        let decoded =
-            self.spawn_cpu(request.body.len(), move || inner.decode(request, idempotency_key));
-        let decoded = decoded.await;
+        let bytes = request.body.len();
+        let decode = move || inner.decode(request, idempotency_key);
+        let decoded = if bytes <= IN_PLACE_BYTES_MAX {
+            catch_unwind(AssertUnwindSafe(decode)).unwrap_or(Err(IngestError::Fault))
+        } else {
+            self.spawn_cpu(bytes, decode).await
+        };
         if matches!(decoded, Err(IngestError::Fault)) {
             self.inner.metrics.dead_letters.inc();
             if self.settings().policy.redaction.is_on() {

@@ -67,6 +67,7 @@ pub use settings::{Durability, StoreSettings};
 pub use shard::{ColumnReport, ShardReport};
 pub use store::Store;
 pub use store::accounting::{AccountLabels, InFlightRecords, RecordAccounting, RecordCounts};
+pub use store::admission::Room;
 pub use store::cluster::address_warning::ADDRESS_WARNING_TARGET;
 #[doc(hidden)]
 pub use store::cluster::contract;

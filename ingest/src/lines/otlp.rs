@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use needle_storage::RawRequest;
-use needle_storage::model::{UnixNanos, Value, ValueKind};
+use needle_storage::model::{LogsBuilder, UnixNanos, Value, ValueKind};
 
 use super::entry::named_level;
 use super::evidence::Evidence;
@@ -26,7 +26,8 @@ impl<'d> LineReader<'d> {
         rows: usize,
         budget: &DecodeBudget,
     ) -> Result<LineReader<'d>, DecodeError> {
-        let mut reader = LineReader::with_capacity(decoder, request, rows, 0)?;
+        let mut reader =
+            LineReader::with_builder(decoder, request, LogsBuilder::with_capacity(rows))?;
         reader.budget.warnings = budget.warnings.clone();
         reader.budget.lift_counts();
         Ok(reader)

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use needle_storage::RawRequest;
+use needle_storage::model::LogsBuilder;
 
 use super::input::Inputs;
 use super::options::Options;
@@ -42,16 +43,15 @@ pub(crate) struct LineReader<'d> {
 }
 
 impl<'d> LineReader<'d> {
-    /// A reader with room for so many rows, and so many bytes of their messages.
-    pub(crate) fn with_capacity(
+    /// A reader that fills an empty builder.
+    pub(super) fn with_builder(
         decoder: &'d Decoder,
         request: &'d RawRequest,
-        rows: usize,
-        bytes: usize,
+        builder: LogsBuilder,
     ) -> Result<LineReader<'d>, DecodeError> {
         Ok(LineReader {
             decoder,
-            rows: LogAppender::new(decoder, request, rows, bytes),
+            rows: LogAppender::new(decoder, request, builder),
             budget: DecodeBudget::of(&decoder.settings, request),
             options: Options::default(),
             default_service: request.service.as_deref(),
@@ -82,6 +82,6 @@ impl<'d> LineReader<'d> {
         decoder: &'d Decoder,
         request: &'d RawRequest,
     ) -> Result<LineReader<'d>, DecodeError> {
-        LineReader::with_capacity(decoder, request, 0, 0)
+        LineReader::with_builder(decoder, request, LogsBuilder::with_capacity(0))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use needle_storage::model::LogsBuilder;
 use needle_storage::{BodyFormat, RawRequest};
 
 use super::charset::text_of;
@@ -33,12 +34,14 @@ pub(crate) fn decode(decoder: &Decoder, request: &RawRequest) -> Result<DecodeRe
     let budget = DecodeBudget::of(&decoder.settings, request);
     let notices = budget.warnings.clone();
     let text = text_of(request, &notices)?;
-    let mut reader = if !options.is_raw && text.trim_start().starts_with(['{', '[']) {
-        LineReader::new(decoder, request)?
+    let lines = text.lines().filter(|line| !line.is_empty() && !is_indented(line)).count();
+    let builder = if !options.is_raw && text.trim_start().starts_with(['{', '[']) {
+        // Short lines, such as the brackets of indented JSON, are no records.
+        LogsBuilder::with_line_capacity(lines.min(text.len() / 32), text.len())
     } else {
-        let lines = text.lines().filter(|line| !line.is_empty() && !is_indented(line));
-        LineReader::with_capacity(decoder, request, lines.count(), request.body.len())?
+        LogsBuilder::with_message_capacity(lines, request.body.len())
     };
+    let mut reader = LineReader::with_builder(decoder, request, builder)?;
     reader.budget = budget;
     reader.budget.add_to_each_row(bytes_of(&options.attributes));
     reader.set_resource(options.resource.iter().copied());

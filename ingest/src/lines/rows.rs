@@ -187,14 +187,12 @@ pub(crate) struct LogAppender<'d> {
 }
 
 impl<'d> LogAppender<'d> {
-    /// An appender with room for so many rows, and so many bytes of their messages.
+    /// An appender that fills an empty builder.
     pub(super) fn new(
         decoder: &'d Decoder,
         request: &'d RawRequest,
-        rows: usize,
-        bytes: usize,
+        mut builder: LogsBuilder,
     ) -> LogAppender<'d> {
-        let mut builder = LogsBuilder::with_message_capacity(rows, bytes);
         builder.set_service(request.service.as_deref());
         LogAppender {
             builder,
@@ -207,7 +205,7 @@ impl<'d> LogAppender<'d> {
             named_resources: HashMap::default(),
             known_keys: KnownKeys::default(),
             rejections: Rejections::default(),
-            places: Vec::with_capacity(rows),
+            places: Vec::new(),
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
             derived_texts: DerivedTexts::default(),

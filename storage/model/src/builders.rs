@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use arrow::array::{
     ArrayBuilder, ArrayRef, FixedSizeBinaryBuilder, Int32Builder, Int64Builder, ListBuilder,
-    MapArray, RecordBatch, StringArray, StringBuilder, StringDictionaryBuilder, StructArray,
-    TimestampNanosecondBuilder, UInt8Builder, UInt32Builder, UInt64Array, UInt64Builder,
-    new_null_array,
+    MapArray, RecordBatch, StringArray, StringBuilder, StructArray, TimestampNanosecondBuilder,
+    UInt8Builder, UInt32Builder, UInt64Array, UInt64Builder, new_null_array,
 };
 use arrow::buffer::OffsetBuffer;
-use arrow::datatypes::{DataType, Int32Type};
+use arrow::datatypes::DataType;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::column_specs::{COMMON_COLUMNS, LOG_COLUMNS, SPAN_COLUMNS, column, dictionary_type};
+use super::dictionary_builder::DictionaryBuilder;
 use super::ids::{SpanId, TraceId};
 use super::schema::Signal;
 use super::severity::Severity;
@@ -111,10 +111,10 @@ pub struct LogsBuilder {
     common: CommonBuilder,
     observed_timestamp: TimestampNanosecondBuilder,
     severity_number: UInt8Builder,
-    severity_text: StringDictionaryBuilder<Int32Type>,
-    event_name: StringDictionaryBuilder<Int32Type>,
+    severity_text: DictionaryBuilder,
+    event_name: DictionaryBuilder,
     body: StringBuilder,
-    body_type: StringDictionaryBuilder<Int32Type>,
+    body_type: DictionaryBuilder,
     app_line: StringBuilder,
     message_place: StringBuilder,
 }
@@ -125,7 +125,7 @@ pub struct SpansBuilder {
     duration: Int64Builder,
     original_end: UInt64Builder,
     parent_span_id: FixedSizeBinaryBuilder,
-    name: StringDictionaryBuilder<Int32Type>,
+    name: DictionaryBuilder,
     kind: Int32Builder,
     status_code: Int32Builder,
     status_message: StringBuilder,
@@ -195,10 +195,10 @@ impl LogsBuilder {
             observed_timestamp: TimestampNanosecondBuilder::with_capacity(rows)
                 .with_timezone("UTC"),
             severity_number: UInt8Builder::with_capacity(rows),
-            severity_text: StringDictionaryBuilder::new(),
-            event_name: StringDictionaryBuilder::new(),
+            severity_text: DictionaryBuilder::default(),
+            event_name: DictionaryBuilder::default(),
             body: StringBuilder::with_capacity(rows, 0),
-            body_type: StringDictionaryBuilder::new(),
+            body_type: DictionaryBuilder::default(),
             app_line: StringBuilder::with_capacity(rows, 0),
             message_place: StringBuilder::with_capacity(rows, 0),
         }
@@ -209,6 +209,14 @@ impl LogsBuilder {
     pub fn with_message_capacity(rows: usize, bytes: usize) -> LogsBuilder {
         LogsBuilder {
             body: StringBuilder::with_capacity(rows, bytes),
+            ..LogsBuilder::with_capacity(rows)
+        }
+    }
+
+    /// The same, with capacity for this many bytes of the lines of applications.
+    pub fn with_line_capacity(rows: usize, bytes: usize) -> LogsBuilder {
+        LogsBuilder {
+            app_line: StringBuilder::with_capacity(rows, bytes),
             ..LogsBuilder::with_capacity(rows)
         }
     }
@@ -245,10 +253,10 @@ impl LogsBuilder {
         let own: [ArrayRef; LOG_COLUMNS.len()] = [
             Arc::new(self.observed_timestamp.finish()),
             Arc::new(self.severity_number.finish()),
-            Arc::new(self.severity_text.finish()),
-            Arc::new(self.event_name.finish()),
+            self.severity_text.finish(),
+            self.event_name.finish(),
             Arc::new(self.body.finish()),
-            Arc::new(self.body_type.finish()),
+            self.body_type.finish(),
             Arc::new(self.app_line.finish()),
             new_null_array(&dictionary_type(), self.common.rows),
             Arc::new(self.message_place.finish()),
@@ -265,15 +273,15 @@ impl SpansBuilder {
         SpansBuilder {
             common: CommonBuilder::with_capacity(rows),
             duration: Int64Builder::with_capacity(rows),
-            original_end: UInt64Builder::new(),
+            original_end: UInt64Builder::with_capacity(rows),
             parent_span_id: FixedSizeBinaryBuilder::with_capacity(rows, 8),
-            name: StringDictionaryBuilder::new(),
+            name: DictionaryBuilder::default(),
             kind: Int32Builder::with_capacity(rows),
             status_code: Int32Builder::with_capacity(rows),
-            status_message: StringBuilder::new(),
-            events: StringBuilder::new(),
-            links: StringBuilder::new(),
-            trace_state: StringBuilder::new(),
+            status_message: StringBuilder::with_capacity(rows, 0),
+            events: StringBuilder::with_capacity(rows, 0),
+            links: StringBuilder::with_capacity(rows, 0),
+            trace_state: StringBuilder::with_capacity(rows, 0),
             dropped_events_count: UInt32Builder::with_capacity(rows),
             dropped_links_count: UInt32Builder::with_capacity(rows),
         }
@@ -288,7 +296,7 @@ impl SpansBuilder {
         let exact = row.start.saturating_add_signed(row.end.since(row.start)) == row.end;
         self.original_end.append_option((!exact).then_some(row.end.0));
         append_id(&mut self.parent_span_id, row.parent_span_id.map(|id| id.0).as_ref());
-        self.name.append_value(row.name);
+        self.name.append_option(Some(row.name));
         self.kind.append_value(row.kind);
         self.status_code.append_value(row.status_code);
         self.status_message.append_option(non_empty(row.status_message));
@@ -305,7 +313,7 @@ impl SpansBuilder {
             Arc::new(self.duration.finish()),
             Arc::new(self.original_end.finish()),
             Arc::new(self.parent_span_id.finish()),
-            Arc::new(self.name.finish()),
+            self.name.finish(),
             Arc::new(self.kind.finish()),
             Arc::new(self.status_code.finish()),
             Arc::new(self.status_message.finish()),
@@ -343,11 +351,11 @@ impl CommonBuilder {
         let mut common = CommonBuilder {
             rows: 0,
             time: TimestampNanosecondBuilder::with_capacity(rows).with_timezone("UTC"),
-            original_time: UInt64Builder::new(),
+            original_time: UInt64Builder::with_capacity(rows),
             trace_id: FixedSizeBinaryBuilder::with_capacity(rows, 16),
             span_id: FixedSizeBinaryBuilder::with_capacity(rows, 8),
             request_id: StringBuilder::with_capacity(rows, 0),
-            more_ids: ListBuilder::new(StringBuilder::new()),
+            more_ids: ListBuilder::with_capacity(StringBuilder::with_capacity(0, 0), rows),
             service: DictionaryColumn::default(),
             attributes: AttributesBuilder::default(),
             resource: DictionaryColumn::default(),
@@ -424,34 +432,28 @@ impl CommonBuilder {
 /// A dictionary column whose value rarely changes: the text is hashed once per change, not per row.
 #[derive(Default)]
 struct DictionaryColumn {
-    builder: StringDictionaryBuilder<Int32Type>,
+    builder: DictionaryBuilder,
     current: Option<String>,
-    run: usize,
+    /// The code of `current`, once a row has it.
+    code: Option<i32>,
 }
 
 impl DictionaryColumn {
     fn set(&mut self, text: Option<&str>) {
         if self.current.as_deref() != text {
-            self.flush();
             self.current = text.map(str::to_owned);
+            self.code = None;
         }
     }
 
     fn append(&mut self) {
-        self.run += 1;
-    }
-
-    fn flush(&mut self) {
-        match &self.current {
-            Some(text) => self.builder.append_values(text, self.run),
-            None => self.builder.append_nulls(self.run),
-        }
-        self.run = 0;
+        self.code = self.code.or_else(|| Some(self.builder.code_of(self.current.as_deref()?)));
+        self.builder.append_code(self.code);
     }
 
     fn finish(&mut self) -> ArrayRef {
-        self.flush();
-        Arc::new(self.builder.finish())
+        self.code = None;
+        self.builder.finish()
     }
 }
 
@@ -464,7 +466,7 @@ pub struct AttributesBuilder {
     keys: StringBuilder,
     values: StringBuilder,
     offsets: Vec<i32>,
-    types: StringDictionaryBuilder<Int32Type>,
+    types: DictionaryBuilder,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -480,10 +482,10 @@ impl Default for AttributesBuilder {
         AttributesBuilder {
             scratch: String::new(),
             entries: Vec::new(),
-            keys: StringBuilder::new(),
-            values: StringBuilder::new(),
+            keys: StringBuilder::with_capacity(0, 0),
+            values: StringBuilder::with_capacity(0, 0),
             offsets: vec![0],
-            types: StringDictionaryBuilder::new(),
+            types: DictionaryBuilder::default(),
         }
     }
 }
@@ -566,11 +568,11 @@ impl AttributesBuilder {
             i32::try_from(self.keys.len()).expect("a request holds fewer than 2^31 attributes");
         self.offsets.push(end);
         if self.entries.iter().all(|e| e.kind == ValueKind::String) {
-            self.types.append_null();
+            self.types.append_option(None);
         } else {
             self.scratch.clear();
             self.scratch.extend(self.entries.iter().map(|e| char::from(e.kind.letter())));
-            self.types.append_value(&self.scratch);
+            self.types.append_option(Some(&self.scratch));
         }
         self.discard_row();
     }
@@ -608,7 +610,7 @@ impl AttributesBuilder {
         let entries = StructArray::new(fields, vec![Arc::new(keys), Arc::new(values)], None);
         let offsets = OffsetBuffer::new(std::mem::replace(&mut self.offsets, vec![0]).into());
         let map = MapArray::new(entry_field, offsets, entries, None, false);
-        (Arc::new(map), Arc::new(self.types.finish()))
+        (Arc::new(map), self.types.finish())
     }
 }
 

@@ -5,6 +5,7 @@ pub mod colours;
 mod column_specs;
 pub mod conventions;
 mod coverage;
+mod dictionary_builder;
 mod escapes;
 mod excluded_records;
 pub mod field_stats;

@@ -25,6 +25,9 @@ use crate::wal::{DecodedRequest, Frame, RawRequest, SharedDecoder};
 const COALESCED_ROWS_MAX: usize = 16_384;
 /// And up to this many bytes. Copying larger ones costs ingest more than it saves queries.
 const COALESCED_BYTES_MAX: usize = 3 << 19;
+/// Each join has a fixed cost for every column. So it waits for this many batches, unless fewer
+/// have half of the bytes.
+const COALESCED_BATCHES_MIN: usize = 8;
 
 /// Accepted records of one tenant and signal, in order of acceptance.
 #[derive(Debug)]
@@ -235,14 +238,14 @@ pub(crate) fn to_coalesce(batches: &[Arc<MemBatch>]) -> Option<Vec<Arc<MemBatch>
         let run = runs.entry((&batch.tenant, batch.signal)).or_default();
         if run.takes(batch) {
             run.add(batch);
-        } else if run.batches.len() > 1 {
+        } else if run.is_worth_joining() {
             break;
         } else {
             *run = Run::default();
             run.add(batch);
         }
     }
-    let mut run = runs.into_values().map(|run| run.batches).find(|batches| batches.len() > 1)?;
+    let mut run = runs.into_values().find(Run::is_worth_joining)?.batches;
     run.reverse();
     Some(run)
 }
@@ -262,6 +265,11 @@ impl Run {
         is_like
             && self.rows + rows <= COALESCED_ROWS_MAX
             && self.bytes + older.bytes <= COALESCED_BYTES_MAX
+    }
+
+    fn is_worth_joining(&self) -> bool {
+        self.batches.len() >= COALESCED_BATCHES_MIN
+            || self.batches.len() > 1 && 2 * self.bytes >= COALESCED_BYTES_MAX
     }
 
     fn add(&mut self, older: &Arc<MemBatch>) {

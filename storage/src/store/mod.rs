@@ -29,10 +29,6 @@ use mode::{Mode, Thread};
 use open::{OpenError, OpenedStore};
 use write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};
 
-/// How long a request waits for free memory before it is rejected. A flush usually takes less time,
-/// so that clients at full speed are slowed and not rejected.
-const ADMIT_WAIT_MAX: Duration = Duration::from_secs(1);
-
 /// All accepted records.
 pub struct Store {
     pub(crate) shared: Arc<StoreInner>,
@@ -196,8 +192,8 @@ impl Store {
         self.append_received(incoming.prepare()?, entry).await
     }
 
-    /// Fails if no request is accepted at the moment, so that the caller need not decode one.
-    pub fn check_accepting(&self) -> Result<(), AppendError> {
+    /// Fails if no request is accepted at the moment.
+    fn check_accepting(&self) -> Result<(), AppendError> {
         let refusal = self.shared.mode.refusal(&self.shared);
         refusal.inspect(|_| _ = self.shared.metrics.requests_pushed_back.inc()).map_or(Ok(()), Err)
     }
@@ -240,37 +236,6 @@ impl Store {
         // Another node of the cluster may have stored the same request.
         let stored = answer.await.map_err(|_| self.shared.refusal())??;
         Ok(WriteResult { stored, deduplicated: records - stored })
-    }
-
-    /// Reserves memory for new records. If there is none, waits a little for a flush to free some.
-    async fn admit(&self, bytes: usize) -> Result<(), AppendError> {
-        let deadline = tokio::time::Instant::now() + ADMIT_WAIT_MAX;
-        loop {
-            // Subscribed before the check, so that memory that is freed in between is noticed.
-            let freed = self.shared.memory_freed.notified();
-            let Err(full) = self.reserve(bytes) else { return Ok(()) };
-            self.shared.flush_wakeup.notify();
-            if tokio::time::timeout_at(deadline, freed).await.is_err() {
-                self.shared.metrics.requests_pushed_back.inc();
-                return Err(full);
-            }
-        }
-    }
-
-    /// Reserves memory for new records. A request larger than the limit is accepted when no other
-    /// record is in memory.
-    fn reserve(&self, bytes: usize) -> Result<(), AppendError> {
-        let shared = &self.shared;
-        let queued = shared.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let in_use = queued + shared.memtable_bytes.load(Ordering::Relaxed);
-        if in_use > 0 && in_use + bytes > shared.settings.memtable_bytes_max {
-            shared.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
-            return Err(AppendError::Full {
-                live_bytes: in_use,
-                memtable_bytes_max: shared.settings.memtable_bytes_max,
-            });
-        }
-        Ok(())
     }
 
     /// Makes every record readable that was acknowledged before this call, by any node of the
@@ -592,6 +557,7 @@ fn start_threads(shared: &Arc<StoreInner>) -> Result<Vec<JoinHandle<()>>, OpenEr
 }
 
 pub(crate) mod accounting;
+pub(crate) mod admission;
 pub(crate) mod cluster;
 pub(crate) mod dead_letter;
 pub(crate) mod dedup;

@@ -70,7 +70,7 @@ async fn many_small_requests_become_few_batches_in_memory() {
         to_coalesce(&store.shared.state.read().accepted.current).is_none()
     });
     let batches = store.shared.state.read().accepted.current.len();
-    assert!(batches < 10, "{batches} batches");
+    assert!(batches <= 16, "{batches} batches");
     let newest_first: Vec<String> = (0..200).rev().map(|n| format!("text {n}")).collect();
     assert_eq!(everything(&store), newest_first);
     assert_eq!(
@@ -300,6 +300,26 @@ async fn memory_for_new_records_is_bounded_and_freed_by_a_flush() {
         live_bytes <= small.memtable_bytes_max,
         "{live_bytes} bytes, {pushed_back} pushed back"
     );
+}
+
+#[tokio::test]
+async fn a_request_that_is_decoded_keeps_room_from_further_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let small = StoreSettings {
+        flush_bytes: 16 << 10,
+        memtable_bytes_max: 64 << 10,
+        ..settings(folder.path())
+    };
+    let store = Store::open(&small, Arc::new(decode), &mut Registry::default()).unwrap();
+    let mut rooms = Vec::new();
+    for _ in 0..32 {
+        rooms.push(store.wait_for_room(1 << 10).await.unwrap());
+    }
+    assert!(matches!(store.wait_for_room(1 << 10).await, Err(AppendError::Full { .. })));
+
+    let (room, _) = tokio::join!(store.wait_for_room(1 << 10), async { drop(rooms.pop()) });
+    drop((room.unwrap(), rooms));
+    assert_eq!(store.shared.queued_bytes.load(Ordering::Relaxed), 0);
 }
 
 fn shard_files(folder: &Path) -> usize {

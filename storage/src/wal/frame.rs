@@ -21,9 +21,11 @@
 //!               length and name and a u32 length and value, body
 //! ```
 
+use std::cell::Cell;
 use std::io::Read as _;
 
 use bytes::{Buf as _, Bytes};
+use zstd::bulk::Compressor;
 
 use super::SeqNo;
 use super::request::{BodyFormat, RawRequest};
@@ -281,7 +283,11 @@ fn field<const N: usize>(header: &[u8], at: usize) -> [u8; N] {
 /// Compresses each part where it is, because a stream would first copy it. A decoder reads
 /// consecutive frames of zstd as one content (RFC 8878, 3.1).
 fn compressed(parts: [&[u8]; 2]) -> std::io::Result<Vec<u8>> {
-    let mut compressor = zstd::bulk::Compressor::new(COMPRESSION_LEVEL)?;
+    thread_local! {
+        /// For a request of ten lines, a new context costs a third as much as the compression.
+        static UNUSED: Cell<Option<Compressor<'static>>> = const { Cell::new(None) };
+    }
+    let mut compressor = UNUSED.take().map_or_else(|| Compressor::new(COMPRESSION_LEVEL), Ok)?;
     let bytes_max = parts.iter().map(|part| zstd::zstd_safe::compress_bound(part.len())).sum();
     let mut payload = Vec::with_capacity(bytes_max);
     for part in parts {
@@ -290,6 +296,7 @@ fn compressed(parts: [&[u8]; 2]) -> std::io::Result<Vec<u8>> {
         rest.set_position(end);
         compressor.compress_to_buffer(part, &mut rest)?;
     }
+    UNUSED.set(Some(compressor));
     payload.shrink_to_fit();
     Ok(payload)
 }

@@ -49,7 +49,8 @@ proptest! {
                 .filter(|batch| batch.tenant.as_str() == tenant)
                 .map(|batch| batch.records.num_rows())
                 .collect();
-            prop_assert!(rows.windows(2).all(|pair| pair[0] > 2 * pair[1]), "{:?}", rows);
+            let levels = rows.iter().sum::<usize>().max(1).ilog2() as usize + 1;
+            prop_assert!(rows.len() < COALESCED_BATCHES_MIN * levels, "{:?}", rows);
         }
         let id =
             crate::predicate::IdTest::of(crate::predicate::IdKind::Any, "req-3").unwrap().terms();
@@ -71,7 +72,7 @@ fn a_record_is_copied_few_times_when_requests_are_small() {
             copied += one.records.num_rows();
             assert!(replace(&mut live, &run, &one));
         }
-        assert!(live.len() <= 10, "{} batches", live.len());
+        assert!(live.len() <= 16, "{} batches", live.len());
     }
-    assert!(copied <= 10 * sizes.len(), "{copied} copies of {} records", sizes.len());
+    assert!(copied <= 6 * sizes.len(), "{copied} copies of {} records", sizes.len());
 }
