@@ -47,7 +47,7 @@ fn begins_with_digit(key: &str) -> bool {
 /// begins with a valid object. The labels before an error count.
 pub fn json_labels(line: &str, take: &mut dyn FnMut(&str, &str)) -> bool {
     json_values(line, &mut |name, json| {
-        label_value(json).into_iter().for_each(|it| take(name, &it))
+        label_value(json).into_iter().for_each(|it| take(name, &it));
     })
 }
 
