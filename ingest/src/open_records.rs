@@ -16,6 +16,8 @@ use serde::{Deserialize, Serialize};
 const AGE_MAX_NS: u64 = 30_000_000_000;
 /// So much of the text of a record is remembered.
 const TEXT_BYTES_MAX: usize = 64 << 10;
+/// Of a longer text, so much is its end. Python writes the innermost frames last.
+const END_BYTES: usize = 24 << 10;
 /// Of all records that are remembered.
 const BYTES_MAX: usize = 32 << 20;
 
@@ -105,7 +107,7 @@ impl EarlierPart {
             trace_id: view.trace_id(row).map(|id| id.0),
             span_id: view.span_id(row).map(|id| id.0),
             request_ids: view.request_ids(row).map(str::to_owned).collect(),
-            text: text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
+            text: shortened(&text),
             end: open.end,
             arrival: arrival.0,
         }
@@ -129,6 +131,16 @@ impl EarlierPart {
     fn is_recent(&self, now: UnixNanos) -> bool {
         now.0.saturating_sub(self.arrival) <= AGE_MAX_NS
     }
+}
+
+/// The text that is remembered: a long one without its middle.
+fn shortened(text: &str) -> String {
+    if text.len() <= TEXT_BYTES_MAX {
+        return text.to_owned();
+    }
+    let start = &text[..text.floor_char_boundary(TEXT_BYTES_MAX - END_BYTES)];
+    let end = &text[text.ceil_char_boundary(text.len() - END_BYTES)..];
+    [start, end.find('\n').map_or("", |at| &end[at..])].concat()
 }
 
 /// Puts the message of a continuation behind the text before it. Either may be empty.

@@ -179,6 +179,45 @@ fn the_errors_of_one_second_count_the_same_in_batches_of_any_size() {
     }
 }
 
+/// Sends lines of a container in batches, and returns the groups of errors that a query finds.
+fn groups_of_batches(lines: &[String], size: usize, query: &str) -> Vec<Value> {
+    let server = Server::start();
+    let of_runtime = |line: &String| format!("2026-12-01T10:00:00.000000000Z stderr F {line}\n");
+    for batch in lines.chunks(size) {
+        let body = String::from_iter(batch.iter().map(of_runtime));
+        server.post("/api/v1/logs?service=a", "text/plain", body).expect(200);
+    }
+    let asked = [("start", "2026-12-01T09:00:00Z"), ("end", "2026-12-01T11:00:00Z"), ("q", query)];
+    let answer = server.get("/api/v1/errors", &asked).expect(200);
+    let groups = answer["groups"].as_array().unwrap().iter();
+    groups.map(|it| json!([it["type"], it["count"], it["location"]])).collect()
+}
+
+#[test]
+fn a_very_long_trace_keeps_its_innermost_frame_in_batches() {
+    let frame = |n| format!("  File \"/app/{}/m{n}.py\", line 1, in f{n}", "deep".repeat(60));
+    let mut lines = vec!["Traceback (most recent call last):".to_owned()];
+    lines.extend((0..300).map(frame));
+    lines.push("ValueError: no".to_owned());
+    let whole = groups_of_batches(&lines, lines.len(), "*");
+    assert!(matches!(&whole[..], [group] if group[2].to_string().contains("f299")), "{whole:?}");
+    assert_eq!(groups_of_batches(&lines, 43, "*"), whole);
+}
+
+#[test]
+fn a_word_of_a_later_batch_finds_its_error() {
+    let lines = [
+        "java.lang.IllegalStateException: boom",
+        "\tat com.shop.Cart.pay(Cart.java:10)",
+        "Caused by: java.io.IOException: closed",
+        "\tat com.shop.Bank.call(Bank.java:20)",
+    ]
+    .map(str::to_owned);
+    let whole = groups_of_batches(&lines, lines.len(), "closed");
+    assert_eq!(whole.len(), 1);
+    assert_eq!(groups_of_batches(&lines, 2, "closed"), whole);
+}
+
 #[test]
 fn a_path_ends_before_its_query_also_in_a_map_and_in_a_shard() {
     let server = Server::start();

@@ -42,7 +42,7 @@ pub(crate) const COLUMNS: [&str; 5] = [
 pub(crate) const IS_ERROR: &str = "has:error OR has:exception";
 
 /// The condition for a record that continues another one, and has its whole stack trace.
-pub(crate) fn continues_trace() -> String {
+fn continues_trace() -> String {
     format!("attr.{CONTINUES_KEY}:* attr.{STACK_TRACE_KEY}:*")
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use needle_storage::model::{
-    MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+    CONTINUES_KEY, MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldTest, Predicate};
 use twox_hash::XxHash3_64;
@@ -18,13 +18,15 @@ use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::response::Scope;
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{IS_ERROR, Occurrence, Shape, continues_trace};
+use crate::search::error_records::{IS_ERROR, Occurrence, Shape};
 
 /// Texts that begin with the same so many bytes count as equal, because ingest remembers only the
 /// start of a long record.
 const COMPARED_BYTES_MAX: usize = 32 << 10;
 /// The hash of no lines.
 const NO_LINES: u64 = 0;
+/// Ingest gives it to the parts behind the one that names an exception.
+const ERROR_TYPE_KEY: &str = "error.type";
 
 /// The records at the times at which a service has continuations.
 #[derive(Default)]
@@ -36,21 +38,27 @@ pub(super) struct ContinuedErrors {
 struct Part {
     /// The hashes by which a later part finds it.
     texts: Vec<u64>,
-    /// The hashes of the texts that it may continue, the longest last. Empty for a first part.
+    /// The hashes of the texts that it may continue, the longest last. Empty unless it is a
+    /// continuation with a stack trace.
     earlier_texts: Vec<u64>,
+    /// Whether it continues an exception. It then counts even if a filter hides the earlier parts.
+    has_exception: bool,
     /// None until the errors are read.
     read: Option<(Shape, Occurrence)>,
 }
 
 impl Part {
     fn of_continuation(view: &RecordsView<'_>, row: usize) -> Part {
-        let whole = attribute(view, row, STACK_TRACE_KEY).unwrap_or_default();
+        let Some(whole) = attribute(view, row, STACK_TRACE_KEY) else {
+            return Part { texts: texts_of(view, row), ..Part::default() };
+        };
         let own_lines = view.message(row).unwrap_or_default().lines().count();
         let earlier_lines = whole.lines().count().saturating_sub(own_lines);
         let mut starts = hashes_of_starts(&whole);
         let texts = Vec::from_iter(starts.last().copied());
         starts.truncate(earlier_lines + 1);
-        Part { texts, earlier_texts: starts, read: None }
+        let has_exception = attribute(view, row, ERROR_TYPE_KEY).is_some();
+        Part { texts, earlier_texts: starts, has_exception, read: None }
     }
 }
 
@@ -70,8 +78,8 @@ fn hashes_of_starts(text: &str) -> Vec<u64> {
     hashes
 }
 
-/// The hashes of the texts that the continuations of a first part may begin with.
-fn texts_of_first_part(view: &RecordsView<'_>, row: usize) -> Vec<u64> {
+/// The hashes of the texts that the continuations of a record's own lines may begin with.
+fn texts_of(view: &RecordsView<'_>, row: usize) -> Vec<u64> {
     let message = view.message(row).unwrap_or_default();
 
     // Version 0.2.0 continued this attribute, or else the body.
@@ -97,7 +105,7 @@ fn scan_texts(
     let cancelled = context.cancelled();
     let reader = Reader::new(&snapshot, &cancelled, (start, end));
     let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME, column::BODY];
-    let keys = [STACK_TRACE_KEY, MESSAGE_KEY].map(str::to_owned).to_vec();
+    let keys = [STACK_TRACE_KEY, MESSAGE_KEY, ERROR_TYPE_KEY].map(str::to_owned).to_vec();
     let texts = Predicate::Field { field: Field::Attribute(keys), test: FieldTest::Exists };
     let predicate = Predicate::And(vec![among, filter]);
     reader.scan(&predicate, &columns, Some(&texts), &mut |view, rows| {
@@ -111,9 +119,16 @@ impl ContinuedErrors {
     /// Finds the continuations of a scope.
     pub(super) fn of(context: &QueryContext, all: &Scope) -> Result<ContinuedErrors, QueryError> {
         let mut errors = ContinuedErrors::default();
-        scan_texts(context, all.narrowed(&continues_trace())?, Predicate::All, |view, row| {
+        let continuations = all.narrowed(&format!("attr.{CONTINUES_KEY}:*"))?;
+        scan_texts(context, continuations, Predicate::All, |view, row| {
             *errors.part(view, row) = Part::of_continuation(view, row);
         })?;
+
+        // Only a continuation with a stack trace stands for other records.
+        errors.moments.retain(|_, services| {
+            services.retain(|_, parts| parts.values().any(|it| !it.earlier_texts.is_empty()));
+            !services.is_empty()
+        });
         Ok(errors)
     }
 
@@ -150,7 +165,7 @@ impl ContinuedErrors {
         }
         let among = Predicate::Among(Arc::new(records.into_iter().collect()));
         scan_texts(context, all.narrowed(IS_ERROR)?, among, |view, row| {
-            self.part(view, row).texts = texts_of_first_part(view, row);
+            self.part(view, row).texts = texts_of(view, row);
         })
     }
 
@@ -170,8 +185,15 @@ impl ContinuedErrors {
 fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occurrence)> {
     let mut counted: Vec<Option<(Shape, Occurrence)>> = Vec::new();
     let mut places_by_text: HashMap<u64, Vec<usize>> = HashMap::new();
-    for Part { texts, earlier_texts, read } in parts.into_values() {
-        let Some((shape, record)) = read else { continue };
+    for Part { texts, earlier_texts, has_exception, read } in parts.into_values() {
+        // In version 0.2.0, the text began anew with a continuation that had no stack trace. So
+        // its lines also lead to the latest error.
+        let Some((shape, record)) = read else {
+            for text in texts {
+                places_by_text.entry(text).or_default().extend(counted.len().checked_sub(1));
+            }
+            continue;
+        };
 
         // A continuation stands for the latest of the parts with the longest text.
         let continued = earlier_texts.iter().rev().find_map(|text| {
@@ -179,7 +201,7 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
             std::iter::from_fn(|| places.pop()).find_map(|at| counted[at].take())
         });
 
-        if shape.is_error || continued.is_some() {
+        if shape.is_error || has_exception || continued.is_some() {
             for text in texts {
                 places_by_text.entry(text).or_default().push(counted.len());
             }
@@ -187,4 +209,32 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
         }
     }
     counted.into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(id: u64, is_error: bool) -> Option<(Shape, Occurrence)> {
+        let shape =
+            Shape { text: String::new(), version: None, is_error, has_trace: false, label: None };
+        Some((shape, Occurrence { time: UnixNanos(0), id: RecordId(id), request: None }))
+    }
+
+    #[test]
+    fn a_trace_of_version_0_2_0_that_lacks_its_first_line_counts_once() {
+        let texts = |text| Vec::from_iter(hashes_of_starts(text).pop());
+        let exception = "java.lang.IllegalStateException: boom";
+        let parts = [
+            Part { texts: texts("request failed"), read: read(0, true), ..Part::default() },
+            Part { texts: texts(exception), ..Part::default() },
+            Part {
+                earlier_texts: hashes_of_starts(exception),
+                read: read(2, true),
+                ..Part::default()
+            },
+        ];
+        let counted = counted((0..).map(RecordId).zip(parts).collect());
+        assert_eq!(Vec::from_iter(counted.map(|(_, record)| record.id)), [RecordId(2)]);
+    }
 }

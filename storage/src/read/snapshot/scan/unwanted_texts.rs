@@ -1,4 +1,4 @@
-//! Finds the rows that negated searches such as `-word` exclude, without putting all lines together.
+//! Finds the rows that negated searches such as `-word` exclude, and puts few lines together.
 
 use super::bodies::{BodyMatches, BodyTest};
 use crate::predicate::Predicate;
