@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 const AGE_MAX_NS: u64 = 30_000_000_000;
 /// So much of the text of a record is remembered.
 const TEXT_BYTES_MAX: usize = 64 << 10;
-/// Of a longer text, so much is its end. Python writes the innermost frames last.
+/// Of a longer text, so much of its end is remembered too. Python writes the innermost frames
+/// last.
 const END_BYTES: usize = 24 << 10;
 /// Of all records that are remembered.
 const BYTES_MAX: usize = 32 << 20;
@@ -135,10 +136,10 @@ impl EarlierPart {
 
 /// The text that is remembered: a long one without its middle.
 fn shortened(text: &str) -> String {
-    if text.len() <= TEXT_BYTES_MAX {
+    if text.len() <= TEXT_BYTES_MAX + END_BYTES {
         return text.to_owned();
     }
-    let start = &text[..text.floor_char_boundary(TEXT_BYTES_MAX - END_BYTES)];
+    let start = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     let end = &text[text.ceil_char_boundary(text.len() - END_BYTES)..];
     [start, end.find('\n').map_or("", |at| &end[at..])].concat()
 }

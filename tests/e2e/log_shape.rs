@@ -197,15 +197,15 @@ fn groups_of_batches(lines: &[String], size: usize, query: &str) -> Vec<Value> {
 fn a_very_long_trace_keeps_its_innermost_frame_in_batches() {
     let frame = |n| format!("  File \"/app/{}/m{n}.py\", line 1, in f{n}", "deep".repeat(60));
     let mut lines = vec!["Traceback (most recent call last):".to_owned()];
-    lines.extend((0..300).map(frame));
+    lines.extend((0..387).map(frame));
     lines.push("ValueError: no".to_owned());
     let whole = groups_of_batches(&lines, lines.len(), "*");
-    assert!(matches!(&whole[..], [group] if group[2].to_string().contains("f299")), "{whole:?}");
+    assert!(matches!(&whole[..], [group] if group[2].to_string().contains("f386")), "{whole:?}");
     assert_eq!(groups_of_batches(&lines, 43, "*"), whole);
 }
 
 #[test]
-fn a_word_of_a_later_batch_finds_its_error() {
+fn a_negated_word_of_the_first_batch_hides_its_error() {
     let lines = [
         "java.lang.IllegalStateException: boom",
         "\tat com.shop.Cart.pay(Cart.java:10)",
@@ -213,9 +213,8 @@ fn a_word_of_a_later_batch_finds_its_error() {
         "\tat com.shop.Bank.call(Bank.java:20)",
     ]
     .map(str::to_owned);
-    let whole = groups_of_batches(&lines, lines.len(), "closed");
-    assert_eq!(whole.len(), 1);
-    assert_eq!(groups_of_batches(&lines, 2, "closed"), whole);
+    assert_eq!(groups_of_batches(&lines, 2, "-other").len(), 1);
+    assert_eq!(groups_of_batches(&lines, 2, "-boom"), [Value::Null; 0]);
 }
 
 #[test]

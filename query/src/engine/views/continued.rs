@@ -25,8 +25,6 @@ use crate::search::error_records::{IS_ERROR, Occurrence, Shape};
 const COMPARED_BYTES_MAX: usize = 32 << 10;
 /// The hash of no lines.
 const NO_LINES: u64 = 0;
-/// Ingest gives it to the parts behind the one that names an exception.
-const ERROR_TYPE_KEY: &str = "error.type";
 
 /// The records at the times at which a service has continuations.
 #[derive(Default)]
@@ -41,8 +39,6 @@ struct Part {
     /// The hashes of the texts that it may continue, the longest last. Empty unless it is a
     /// continuation with a stack trace.
     earlier_texts: Vec<u64>,
-    /// Whether it continues an exception. It then counts even if a filter hides the earlier parts.
-    has_exception: bool,
     /// None until the errors are read.
     read: Option<(Shape, Occurrence)>,
 }
@@ -52,13 +48,15 @@ impl Part {
         let Some(whole) = attribute(view, row, STACK_TRACE_KEY) else {
             return Part { texts: texts_of(view, row), ..Part::default() };
         };
-        let own_lines = view.message(row).unwrap_or_default().lines().count();
-        let earlier_lines = whole.lines().count().saturating_sub(own_lines);
+        let own = view.message(row).unwrap_or_default();
+        let earlier_lines = lines_of(&whole).count().saturating_sub(lines_of(&own).count());
         let mut starts = hashes_of_starts(&whole);
-        let texts = Vec::from_iter(starts.last().copied());
+
+        // In a log that version 0.2.0 has written, the next part may begin with only its own lines.
+        let of_own = hashes_of_starts(&own).pop().filter(|hash| *hash != NO_LINES);
+        let texts = Vec::from_iter(starts.last().copied().into_iter().chain(of_own));
         starts.truncate(earlier_lines + 1);
-        let has_exception = attribute(view, row, ERROR_TYPE_KEY).is_some();
-        Part { texts, earlier_texts: starts, has_exception, read: None }
+        Part { texts, earlier_texts: starts, read: None }
     }
 }
 
@@ -67,11 +65,16 @@ fn attribute(view: &RecordsView<'_>, row: usize, key: &str) -> Option<String> {
     Some(value.text().into_owned())
 }
 
+/// The lines of a text that are not blank. Joining and redaction may drop the others.
+fn lines_of(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.trim().is_empty())
+}
+
 /// The hashes of the first 0, 1, 2, ... lines of a text.
 fn hashes_of_starts(text: &str) -> Vec<u64> {
     let compared = &text[..text.floor_char_boundary(COMPARED_BYTES_MAX)];
     let mut hashes = vec![NO_LINES];
-    for line in compared.lines() {
+    for line in lines_of(compared) {
         let before = hashes[hashes.len() - 1];
         hashes.push(XxHash3_64::oneshot_with_seed(before, line.as_bytes()));
     }
@@ -105,7 +108,7 @@ fn scan_texts(
     let cancelled = context.cancelled();
     let reader = Reader::new(&snapshot, &cancelled, (start, end));
     let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME, column::BODY];
-    let keys = [STACK_TRACE_KEY, MESSAGE_KEY, ERROR_TYPE_KEY].map(str::to_owned).to_vec();
+    let keys = [STACK_TRACE_KEY, MESSAGE_KEY].map(str::to_owned).to_vec();
     let texts = Predicate::Field { field: Field::Attribute(keys), test: FieldTest::Exists };
     let predicate = Predicate::And(vec![among, filter]);
     reader.scan(&predicate, &columns, Some(&texts), &mut |view, rows| {
@@ -185,7 +188,7 @@ impl ContinuedErrors {
 fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occurrence)> {
     let mut counted: Vec<Option<(Shape, Occurrence)>> = Vec::new();
     let mut places_by_text: HashMap<u64, Vec<usize>> = HashMap::new();
-    for Part { texts, earlier_texts, has_exception, read } in parts.into_values() {
+    for Part { texts, earlier_texts, read } in parts.into_values() {
         // In version 0.2.0, the text began anew with a continuation that had no stack trace. So
         // its lines also lead to the latest error.
         let Some((shape, record)) = read else {
@@ -201,7 +204,7 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
             std::iter::from_fn(|| places.pop()).find_map(|at| counted[at].take())
         });
 
-        if shape.is_error || has_exception || continued.is_some() {
+        if shape.is_error || continued.is_some() {
             for text in texts {
                 places_by_text.entry(text).or_default().push(counted.len());
             }
