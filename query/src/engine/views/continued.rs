@@ -189,8 +189,8 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
     let mut counted: Vec<Option<(Shape, Occurrence)>> = Vec::new();
     let mut places_by_text: HashMap<u64, Vec<usize>> = HashMap::new();
     for Part { texts, earlier_texts, read } in parts.into_values() {
-        // In version 0.2.0, the text began anew with a continuation that had no stack trace. So
-        // its lines also lead to the latest error.
+        // In data of version 0.2.0, the next part begins with the lines of a continuation that
+        // has no stack trace. So these lines also lead to the latest error.
         let Some((shape, record)) = read else {
             for text in texts {
                 places_by_text.entry(text).or_default().extend(counted.len().checked_sub(1));
