@@ -1,25 +1,21 @@
 //! Builds record batches row by row, directly from a decoder, without intermediate structs.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayBuilder, ArrayRef, FixedSizeBinaryBuilder, Int32Builder, Int64Builder, ListBuilder,
-    MapArray, RecordBatch, StringArray, StringBuilder, StructArray, TimestampNanosecondBuilder,
-    UInt8Builder, UInt32Builder, UInt64Array, UInt64Builder, new_null_array,
+    ArrayRef, FixedSizeBinaryBuilder, Int32Builder, Int64Builder, ListBuilder, RecordBatch,
+    StringBuilder, TimestampNanosecondBuilder, UInt8Builder, UInt32Builder, UInt64Array,
+    UInt64Builder,
 };
-use arrow::buffer::OffsetBuffer;
-use arrow::datatypes::DataType;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::column_specs::{COMMON_COLUMNS, LOG_COLUMNS, SPAN_COLUMNS, column, dictionary_type};
+use super::attributes_builder::AttributesBuilder;
+use super::column_specs::{COMMON_COLUMNS, LOG_COLUMNS, SPAN_COLUMNS};
 use super::dictionary_builder::DictionaryBuilder;
 use super::ids::{SpanId, TraceId};
 use super::schema::Signal;
 use super::severity::Severity;
 use super::time::UnixNanos;
-use super::value::{Value, ValueKind};
+use super::value::ValueKind;
 
 /// The service name of a resource without `service.name` (OpenTelemetry semantic conventions,
 /// "service").
@@ -56,7 +52,7 @@ pub struct LogRow<'a> {
     pub severity_text: &'a str,
     /// The event's name; empty when absent.
     pub event_name: &'a str,
-    /// The body as column text ([`Value::write_text`]) with its kind; `None` when absent.
+    /// The body as [column text](crate::Value::write_text) with its kind; `None` when absent.
     pub body: Option<(ValueKind, &'a str)>,
     /// The value of [`column::APP_LINE`].
     pub app_line: Option<&'a str>,
@@ -138,8 +134,8 @@ pub struct SpansBuilder {
 
 macro_rules! row_context {
     () => {
-        /// The resource of the rows that follow, as typed JSON ([`Value::write_json`] of a map),
-        /// and its `service.name`.
+        /// The resource of the rows that follow, as a map in
+        /// [typed JSON](crate::Value::write_json), and its `service.name`.
         pub fn set_resource(&mut self, json: Option<&str>, service_name: Option<&str>) {
             self.common.set_resource(json, service_name);
         }
@@ -258,7 +254,7 @@ impl LogsBuilder {
             Arc::new(self.body.finish()),
             self.body_type.finish(),
             Arc::new(self.app_line.finish()),
-            new_null_array(&dictionary_type(), self.common.rows),
+            DictionaryBuilder::nulls(self.common.rows),
             Arc::new(self.message_place.finish()),
         ];
         let columns = self.common.finish().into_iter().chain(own).collect();
@@ -357,7 +353,7 @@ impl CommonBuilder {
             request_id: StringBuilder::with_capacity(rows, 0),
             more_ids: ListBuilder::with_capacity(StringBuilder::with_capacity(0, 0), rows),
             service: DictionaryColumn::default(),
-            attributes: AttributesBuilder::default(),
+            attributes: AttributesBuilder::with_capacity(rows),
             resource: DictionaryColumn::default(),
             scope: DictionaryColumn::default(),
             flags: UInt32Builder::with_capacity(rows),
@@ -455,193 +451,6 @@ impl DictionaryColumn {
         self.code = None;
         self.builder.finish()
     }
-}
-
-/// Collects the attributes of a row. A repeated key keeps its last value.
-pub struct AttributesBuilder {
-    scratch: String,
-    /// The attributes of the row: the ranges of key and value in `scratch`, and the letter of the
-    /// kind.
-    entries: Vec<StagedAttribute>,
-    keys: StringBuilder,
-    values: StringBuilder,
-    offsets: Vec<i32>,
-    types: DictionaryBuilder,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct StagedAttribute {
-    key_start: usize,
-    key_end: usize,
-    value_end: usize,
-    kind: ValueKind,
-}
-
-impl Default for AttributesBuilder {
-    fn default() -> Self {
-        AttributesBuilder {
-            scratch: String::new(),
-            entries: Vec::new(),
-            keys: StringBuilder::with_capacity(0, 0),
-            values: StringBuilder::with_capacity(0, 0),
-            offsets: vec![0],
-            types: DictionaryBuilder::default(),
-        }
-    }
-}
-
-impl AttributesBuilder {
-    /// Adds an attribute of any kind.
-    pub fn push(&mut self, key: &str, value: &Value) {
-        self.push_with(key, value.kind(), |text| value.write_text(text));
-    }
-
-    /// Adds a string.
-    #[inline]
-    pub fn push_str(&mut self, key: &str, value: &str) {
-        self.push_with(key, ValueKind::String, |text| text.push_str(value));
-    }
-
-    /// Adds an integer.
-    pub fn push_int(&mut self, key: &str, value: i64) {
-        self.push_with(key, ValueKind::Int, |text| {
-            text.push_str(itoa::Buffer::new().format(value));
-        });
-    }
-
-    /// Adds a double.
-    pub fn push_double(&mut self, key: &str, value: f64) {
-        self.push_with(key, ValueKind::Double, |text| Value::Double(value).write_text(text));
-    }
-
-    /// Adds a boolean.
-    pub fn push_bool(&mut self, key: &str, value: bool) {
-        self.push_with(key, ValueKind::Bool, |text| {
-            text.push_str(if value { "true" } else { "false" });
-        });
-    }
-
-    /// Adds bytes.
-    pub fn push_bytes(&mut self, key: &str, value: &[u8]) {
-        self.push_with(key, ValueKind::Bytes, |text| BASE64.encode_string(value, text));
-    }
-
-    /// Adds an attribute whose column text `write` appends.
-    pub fn push_with(&mut self, key: &str, kind: ValueKind, write: impl FnOnce(&mut String)) {
-        let key_start = self.scratch.len();
-        self.scratch.push_str(key);
-        let key_end = self.scratch.len();
-        write(&mut self.scratch);
-        self.entries.push(StagedAttribute {
-            key_start,
-            key_end,
-            value_end: self.scratch.len(),
-            kind,
-        });
-    }
-
-    /// Drops the attributes that were pushed for a row that will not be appended.
-    pub fn discard_row(&mut self) {
-        self.scratch.clear();
-        self.entries.clear();
-    }
-
-    /// The attributes pushed for the row so far: key, kind and column text.
-    pub fn staged(&self) -> impl Iterator<Item = (&str, ValueKind, &str)> {
-        self.entries.iter().map(|e| {
-            (&self.scratch[e.key_start..e.key_end], e.kind, &self.scratch[e.key_end..e.value_end])
-        })
-    }
-
-    /// Ends a row.
-    pub fn finish_row(&mut self) {
-        self.drop_repeated_keys();
-        for entry in &self.entries {
-            self.keys.append_value(&self.scratch[entry.key_start..entry.key_end]);
-            if entry.kind == ValueKind::Empty {
-                self.values.append_null();
-            } else {
-                self.values.append_value(&self.scratch[entry.key_end..entry.value_end]);
-            }
-        }
-        let end =
-            i32::try_from(self.keys.len()).expect("a request holds fewer than 2^31 attributes");
-        self.offsets.push(end);
-        if self.entries.iter().all(|e| e.kind == ValueKind::String) {
-            self.types.append_option(None);
-        } else {
-            self.scratch.clear();
-            self.scratch.extend(self.entries.iter().map(|e| char::from(e.kind.letter())));
-            self.types.append_option(Some(&self.scratch));
-        }
-        self.discard_row();
-    }
-
-    /// Parquet maps (and DuckDB's) have unique keys; the last value wins, as for OTLP and JSON.
-    fn drop_repeated_keys(&mut self) {
-        let scratch = &self.scratch;
-        let key = |e: &StagedAttribute| &scratch[e.key_start..e.key_end];
-        if may_repeat_a_key(&self.entries, key) {
-            let mut seen: HashSet<&str, ahash::RandomState> =
-                HashSet::with_capacity_and_hasher(self.entries.len(), Default::default());
-            let mut kept: Vec<StagedAttribute> =
-                self.entries.iter().rev().filter(|e| seen.insert(key(e))).copied().collect();
-            kept.reverse();
-            self.entries = kept;
-        }
-    }
-
-    /// The map of all rows, and the letters of their kinds.
-    pub fn finish(&mut self) -> (ArrayRef, ArrayRef) {
-        let DataType::Map(entry_field, _) = Signal::Logs
-            .schema()
-            .field_with_name(column::ATTRIBUTES)
-            .expect("a common column")
-            .data_type()
-            .clone()
-        else {
-            unreachable!("attributes are a map")
-        };
-        let DataType::Struct(fields) = entry_field.data_type().clone() else {
-            unreachable!("map entries are a struct")
-        };
-        let keys: StringArray = self.keys.finish();
-        let values: StringArray = self.values.finish();
-        let entries = StructArray::new(fields, vec![Arc::new(keys), Arc::new(values)], None);
-        let offsets = OffsetBuffer::new(std::mem::replace(&mut self.offsets, vec![0]).into());
-        let map = MapArray::new(entry_field, offsets, entries, None, false);
-        (Arc::new(map), self.types.finish())
-    }
-}
-
-/// A hash of the first and the last eight bytes of a key.
-#[inline]
-fn hash_of_ends(key: &[u8]) -> usize {
-    let ends = match key.first_chunk().zip(key.last_chunk()) {
-        Some((first, last)) => {
-            u64::from_le_bytes(*first) ^ u64::from_le_bytes(*last).rotate_left(29)
-        }
-        None => key.iter().fold(0, |all, byte| all << 8 | u64::from(*byte)),
-    };
-    (ends.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 53) as usize
-}
-
-/// Whether two attributes may have the same key. In a short row, keys are compared only if they
-/// have the same hash.
-fn may_repeat_a_key<'k>(
-    entries: &[StagedAttribute],
-    key: impl Fn(&StagedAttribute) -> &'k str,
-) -> bool {
-    const SHORT_ROW_MAX: usize = 64;
-    let mut seen = [0_u64; 32];
-    entries.len() > SHORT_ROW_MAX
-        || entries.iter().enumerate().any(|(at, entry)| {
-            let own = key(entry);
-            let hash = hash_of_ends(own.as_bytes());
-            let (slot, bit) = (&mut seen[hash / 64 % 32], 1 << (hash % 64));
-            let was_seen = std::mem::replace(slot, *slot | bit) & bit != 0;
-            was_seen && entries[..at].iter().any(|before| key(before) == own)
-        })
 }
 
 fn append_id<const N: usize>(builder: &mut FixedSizeBinaryBuilder, id: Option<&[u8; N]>) {

@@ -139,14 +139,14 @@ impl CanonicalId {
     /// and over-long text.
     pub fn of(text: &str) -> Option<CanonicalId> {
         let text = strip_wrapping(text.trim());
+        if let Some(wide) = wide_digits(text) {
+            return CanonicalId::of_wide(wide);
+        }
         if text.is_empty()
             || text.len() > OPAQUE_BYTES_MAX
             || PLACEHOLDERS.iter().any(|p| text.eq_ignore_ascii_case(p))
         {
             return None;
-        }
-        if let Some(wide) = wide_digits(text) {
-            return CanonicalId::of_wide(wide);
         }
         let short = hex(text.as_bytes()).or_else(|| decimal(text).map(u64::to_be_bytes));
         match short {

@@ -1,5 +1,6 @@
 //! Defines a record: times, ids, typed values, and the columns that store them.
 
+mod attributes_builder;
 mod builders;
 pub mod colours;
 mod column_specs;
@@ -11,6 +12,7 @@ mod excluded_records;
 pub mod field_stats;
 pub mod id_terms;
 mod ids;
+mod json_scalars;
 pub mod labels;
 mod letter_variants;
 pub mod line_forms;
@@ -34,18 +36,21 @@ mod value;
 mod view;
 mod within;
 
-pub use builders::{AttributesBuilder, LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
+pub use attributes_builder::AttributesBuilder;
+pub use builders::{LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
 pub use column_specs::{
     CONTINUES_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY,
     STACK_TRACE_KEY, attribute_column, attribute_key, column, dictionary_type, is_text_attribute,
 };
 pub(crate) use column_specs::{EXCEPTION_PREFIX, time_type};
 pub use coverage::{Coverage, CoveredTime, ReadError, SHARD_FAILURE};
+pub use dictionary_builder::DictionaryBuilder;
 pub use escapes::unescape;
 pub use excluded_records::ExcludedRecords;
 pub use field_stats::FieldCounts;
 pub(crate) use ids::IdField;
 pub use ids::{CanonicalId, IdHash, IdTerm, SpanId, TraceId};
+pub use json_scalars::JsonScalar;
 pub use letter_variants::{has_letter_variants, with_usual_letters};
 pub use number_column::{NumberColumn, Numbers};
 pub use record::{

@@ -55,10 +55,10 @@ pub fn place_within(body: &str, message: &str) -> Option<String> {
 fn range_of(body: &str, part: &str) -> Option<String> {
     // Without the length, most lines of a logger have the same place.
     if let Some(head) = body.strip_suffix(part) {
-        return Some(format!("{},", head.len()));
+        return Some([itoa::Buffer::new().format(head.len()), ","].concat());
     }
     let start = memchr::memmem::find(body.as_bytes(), part.as_bytes())?;
-    Some(format!("{start},{}", part.len()))
+    Some([itoa::Buffer::new().format(start), ",", itoa::Buffer::new().format(part.len())].concat())
 }
 
 /// Returns the message of a log.

@@ -61,6 +61,7 @@ pub enum ValueKind {
 
 impl ValueKind {
     /// The letter of this kind.
+    #[inline]
     pub fn letter(self) -> u8 {
         match self {
             ValueKind::Empty => b'e',
@@ -75,6 +76,7 @@ impl ValueKind {
     }
 
     /// The kind of a letter; an unknown one reads as text.
+    #[inline]
     pub fn from_letter(letter: u8) -> ValueKind {
         match letter {
             b'e' => ValueKind::Empty,
@@ -114,6 +116,7 @@ impl<'a> ColumnValue<'a> {
     }
 
     /// Its column text.
+    #[inline]
     pub fn text(&self) -> Cow<'a, str> {
         match self {
             ColumnValue::Text(_, text) => Cow::Borrowed(text),
@@ -126,6 +129,7 @@ impl<'a> ColumnValue<'a> {
 
     /// Whether groups and functions take it for no value: null and NaN. Ingest stores the `NaN`
     /// of a JSON line as text.
+    #[inline]
     pub fn is_null(&self) -> bool {
         match self {
             ColumnValue::Text(kind, text) => *kind == ValueKind::Empty || *text == "NaN",
@@ -135,6 +139,7 @@ impl<'a> ColumnValue<'a> {
     }
 
     /// The number, also if it is written as text.
+    #[inline]
     pub fn number(&self) -> Option<f64> {
         match self {
             ColumnValue::Text(_, text) => text.parse().ok(),
@@ -145,6 +150,7 @@ impl<'a> ColumnValue<'a> {
     }
 
     /// The integer, also if it is written as text.
+    #[inline]
     pub fn integer(&self) -> Option<i64> {
         match self {
             ColumnValue::Text(_, text) => text.parse().ok(),

@@ -27,7 +27,7 @@ use std::sync::{Arc, LazyLock};
 use arrow::array::{ArrayRef, DictionaryArray, Int32Builder, RecordBatch, StringArray};
 use indexmap::IndexSet;
 
-pub use self::parsers::{Pair, json_labels, json_member, label_name, logfmt_pairs};
+pub use self::parsers::{Pair, json_labels, json_member, json_values, label_name, logfmt_pairs};
 pub use self::words::{
     BROKEN_JSON_LINE, ERROR_LABEL, JSON_LINE, LabelSource, LineParser, TEXT_LINE, UNKNOWN_LINE,
 };

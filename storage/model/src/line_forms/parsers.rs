@@ -52,13 +52,12 @@ pub fn json_labels(line: &str, take: &mut dyn FnMut(&str, &str)) -> bool {
 }
 
 /// The same with each value as it is written, also if it is a list or null.
-pub(super) fn json_values<'l>(line: &'l str, take: &mut dyn FnMut(&str, &'l str)) -> bool {
+pub fn json_values<'l>(line: &'l str, take: &mut dyn FnMut(&str, &'l str)) -> bool {
     nested_values(line, &mut String::new(), 0, take)
 }
 
 /// The value of the label for a value of JSON. A list and null give no label.
-#[inline]
-pub(super) fn label_value(json: &str) -> Option<Cow<'_, str>> {
+fn label_value(json: &str) -> Option<Cow<'_, str>> {
     (!json.starts_with(['[', 'n'])).then(|| json_text(json))
 }
 
@@ -154,6 +153,19 @@ pub fn logfmt_pairs(mut rest: &str) -> impl Iterator<Item = Option<Pair<'_>>> {
         (read, rest) = pair(rest);
         Some(read)
     })
+}
+
+/// Those of the [`logfmt_pairs`] that are valid and have a value. A word without `=` has none, and
+/// its quotes open nothing. So the search goes from one `=` to the next.
+pub(super) fn logfmt_values(mut rest: &str) -> impl Iterator<Item = Pair<'_>> {
+    let pairs = std::iter::from_fn(move || {
+        let before = &rest.as_bytes()[..memchr::memchr(b'=', rest.as_bytes())?];
+        let start = before.iter().rposition(|byte| is_blank(*byte)).map_or(0, |blank| blank + 1);
+        let read;
+        (read, rest) = pair(&rest[start..]);
+        Some(read)
+    });
+    pairs.flatten().filter(|(_, value)| !value.is_empty())
 }
 
 fn is_blank(byte: u8) -> bool {

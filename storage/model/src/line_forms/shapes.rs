@@ -8,11 +8,11 @@ use std::borrow::Cow;
 
 use serde_json::value::RawValue;
 
-use super::parsers::{json_values, label_value};
+use super::parsers::json_values;
 use super::sources::{ATTRIBUTES_MAX, Place, RowFields};
 use super::word_list::WordList;
 use super::words::{ERROR_LABEL, JSON_LINE, LabelSource, LineParser};
-use crate::{ColumnValue, RecordsView};
+use crate::{JsonScalar, RecordsView};
 
 /// A line is compared with so many shapes.
 const SHAPES_MAX: usize = 16;
@@ -27,15 +27,14 @@ pub(super) struct Shapes<'v, 'a> {
     /// So many further shapes may be added. Each line of a known shape allows one more. So lines
     /// that all have other keys cost little more than their parse.
     credit: usize,
-    /// The attributes of the row.
-    attributes: Vec<(&'a str, ColumnValue<'a>)>,
 }
 
 struct Shape<'a> {
     members: Vec<Member<'a>>,
     /// The text behind the last value.
     end: &'a str,
-    keys: Vec<&'a str>,
+    /// A row that has its keys of attributes.
+    row: usize,
     /// The JSON words for the sources that the members have; empty if one has changed.
     words: String,
 }
@@ -51,7 +50,7 @@ struct Member<'a> {
 
 impl<'v, 'a> Shapes<'v, 'a> {
     pub(super) fn new(view: &'v RecordsView<'a>) -> Self {
-        Shapes { view, recent: Vec::new(), credit: SHAPES_MAX, attributes: Vec::new() }
+        Shapes { view, recent: Vec::new(), credit: SHAPES_MAX }
     }
 
     /// The form of a line without its words for logfmt; none if the line has to be parsed.
@@ -61,22 +60,18 @@ impl<'v, 'a> Shapes<'v, 'a> {
         line: &'a str,
         fields: &mut RowFields<'v, 'a>,
     ) -> Option<&str> {
-        // A control character makes a text invalid. The loop tests many bytes at once.
-        if !line.starts_with('{') || line.bytes().fold(false, |found, byte| found | (byte < b' ')) {
+        if !line.starts_with('{') {
             return None;
         }
-        self.attributes.clear();
-        self.attributes.extend(self.view.attributes(row).take(ATTRIBUTES_MAX + 1));
-
-        let (view, attributes) = (self.view, &self.attributes);
-        let reads = |shape: &mut Shape<'a>| shape.read((view, row), attributes, line).is_some();
+        let view = self.view;
+        let reads = |shape: &mut Shape<'a>| shape.read(view, row, line).is_some();
         if let Some(at) = self.recent.iter_mut().position(reads) {
             self.credit += 1;
             self.recent[..=at].rotate_right(1);
         } else {
             self.credit = self.credit.checked_sub(1)?;
-            let mut shape = Shape::of(row, line, attributes, fields)?;
-            shape.read((view, row), attributes, line)?;
+            let mut shape = Shape::of(row, line, fields)?;
+            shape.read(view, row, line)?;
             self.recent.truncate(SHAPES_MAX - 1);
             self.recent.insert(0, shape);
         }
@@ -86,12 +81,7 @@ impl<'v, 'a> Shapes<'v, 'a> {
 
 impl<'a> Shape<'a> {
     /// None unless the line begins with a valid object.
-    fn of(
-        row: usize,
-        line: &'a str,
-        attributes: &[(&'a str, ColumnValue<'a>)],
-        fields: &mut RowFields<'_, 'a>,
-    ) -> Option<Shape<'a>> {
+    fn of(row: usize, line: &'a str, fields: &mut RowFields<'_, 'a>) -> Option<Shape<'a>> {
         let mut members = Vec::new();
         let mut end = 0;
         let mut is_usual = true;
@@ -105,31 +95,26 @@ impl<'a> Shape<'a> {
                 end = start + json.len();
             }
         });
-        let keys = attributes.iter().map(|(key, _)| *key).collect();
         (is_json && is_usual).then(|| Shape {
             members,
             end: &line[end..],
-            keys,
+            row,
             words: String::new(),
         })
     }
 
     /// Finds the source of each member in a line. None if the line has another shape.
-    fn read(
-        &mut self,
-        record: (&RecordsView<'a>, usize),
-        attributes: &[(&'a str, ColumnValue<'a>)],
-        line: &str,
-    ) -> Option<()> {
-        if !self.keys.iter().eq(attributes.iter().map(|(key, _)| key)) {
+    fn read(&mut self, view: &RecordsView<'a>, row: usize, line: &str) -> Option<()> {
+        if !view.has_same_keys(self.row, row) {
             return None;
         }
         let mut rest = line;
         for member in &mut self.members {
             let value;
             (value, rest) = first_value(rest.strip_prefix(member.opening)?)?;
-            let attribute = |number: usize| attributes[number].1;
-            let source = value.and_then(|value| member.place.source(record, &value, attribute));
+            let attribute = |number: usize| view.general_value(row, number);
+            let source =
+                value.and_then(|value| member.place.source((view, row), &value, attribute));
             if std::mem::replace(&mut member.source, source) != source {
                 self.words.clear();
             }
@@ -151,44 +136,18 @@ impl<'a> Shape<'a> {
 }
 
 /// The value of the label for the JSON that a text begins with, and the text behind it. None for an
-/// object, and for what is no valid JSON. The text has no control character.
+/// object, and for what the parser has to judge.
 #[inline]
 fn first_value(text: &str) -> Option<(Option<Cow<'_, str>>, &str)> {
-    let bytes = text.as_bytes();
-    let length = match bytes.first()? {
-        b'"' => match memchr::memchr2(b'"', b'\\', &bytes[1..])? + 1 {
-            end if bytes[end] == b'"' => {
-                return Some((Some(text[1..end].into()), &text[end + 1..]));
-            }
-            _ => parsed_length(text)?,
-        },
-        b'-' | b'0'..=b'9' => number_length(bytes)?,
-        b'[' => parsed_length(text)?,
-        _ => ["true", "false", "null"].into_iter().find(|word| text.starts_with(word))?.len(),
-    };
-    let (json, rest) = text.split_at(length);
-    Some((label_value(json), rest))
-}
-
-fn parsed_length(text: &str) -> Option<usize> {
-    let mut values = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
-    Some(values.next()?.ok()?.get().len())
-}
-
-/// The length of the number that some bytes begin with (RFC 8259, section 6).
-fn number_length(bytes: &[u8]) -> Option<usize> {
-    let behind_digits = |start: usize| {
-        let digits = bytes[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-        (digits > 0).then_some(start + digits)
-    };
-    let start = usize::from(bytes[0] == b'-');
-    let mut end = if bytes.get(start) == Some(&b'0') { start + 1 } else { behind_digits(start)? };
-    if bytes.get(end) == Some(&b'.') {
-        end = behind_digits(end + 1)?;
+    if text.starts_with('[') {
+        let mut lists = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+        return Some((None, &text[lists.next()?.ok()?.get().len()..]));
     }
-    if matches!(bytes.get(end), Some(b'e' | b'E')) {
-        let has_sign = matches!(bytes.get(end + 1), Some(b'+' | b'-'));
-        end = behind_digits(end + 1 + usize::from(has_sign))?;
-    }
-    Some(end)
+    let (scalar, rest) = JsonScalar::first(text)?;
+    let value = match scalar {
+        JsonScalar::Null => None,
+        JsonScalar::Text(value) => Some(value),
+        JsonScalar::Bool(_) | JsonScalar::Number(_) => Some(text[..text.len() - rest.len()].into()),
+    };
+    Some((value, rest))
 }

@@ -29,7 +29,7 @@ impl Place {
         self,
         (view, row): (&RecordsView<'a>, usize),
         value: &str,
-        attribute: impl FnOnce(usize) -> ColumnValue<'a>,
+        attribute: impl FnOnce(usize) -> Option<ColumnValue<'a>>,
     ) -> Option<LabelSource> {
         let unless = |is_stored: bool| (!is_stored).then_some(LabelSource::Line);
         Some(match self {
@@ -41,7 +41,9 @@ impl Place {
             }
             // A query takes this text in a stored field for no value.
             _ if ColumnValue::Text(ValueKind::String, value).is_null() => LabelSource::Line,
-            Place::Attribute(number) => return compare(attribute(number), value),
+            Place::Attribute(number) => {
+                return attribute(number).map_or(Some(LabelSource::Line), |it| compare(it, value));
+            }
             Place::Line => LabelSource::Line,
             _ if view.severity_text(row) == Some(value) => LabelSource::SeverityText,
             _ if view.body(row) == Some(value) => LabelSource::Message,
@@ -94,7 +96,7 @@ impl<'v, 'a> RowFields<'v, 'a> {
     /// The source of a label; none if a query without a parser has the same label.
     pub(super) fn source(&mut self, row: usize, label: &str, value: &str) -> Option<LabelSource> {
         let place = self.place(row, label);
-        place.source((self.view, row), value, |number| self.attributes[number].value)
+        place.source((self.view, row), value, |number| Some(self.attributes[number].value))
     }
 
     pub(super) fn place(&mut self, row: usize, label: &str) -> Place {
@@ -143,7 +145,11 @@ fn compare(stored: ColumnValue<'_>, value: &str) -> Option<LabelSource> {
         return None;
     }
     // A shard stores the number and not its text, and a filter takes 5.0 for 5.
-    if is_equal && kind == ValueKind::Int && is_plain_integer(value) {
+    let is_plain = match kind {
+        ValueKind::Int => is_plain_integer(value),
+        _ => kind == ValueKind::Double && is_plain_decimal(value),
+    };
+    if is_equal && is_plain {
         return None;
     }
     if is_equal && is_number && !value.ends_with(".0") && stored.to_value().text() == value {
@@ -161,6 +167,15 @@ fn is_plain_integer(text: &str) -> bool {
     matches!(text.as_bytes(), [b'0'] | [b'1'..=b'9', ..])
         && text.len() <= 18
         && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The same for a number from 1 on with a fraction. A double keeps 15 digits (`f64::DIGITS`).
+fn is_plain_decimal(text: &str) -> bool {
+    let is_part = |byte: u8| byte.is_ascii_digit() || byte == b'.';
+    matches!(text.as_bytes(), [b'1'..=b'9', .., b'1'..=b'9'])
+        && text.len() <= f64::DIGITS as usize
+        && text.bytes().all(is_part)
+        && text.bytes().any(|byte| byte == b'.')
 }
 
 /// Whether a text is some bytes in hexadecimal, in lower case.

@@ -114,6 +114,12 @@ fn any_log() -> impl Strategy<Value = (String, Vec<(&'static str, Value)>)> {
 
 proptest! {
     #[test]
+    fn the_search_for_values_finds_those_of_all_pairs(line in r#"[a="\\ \t]{0,16}"#) {
+        let all = logfmt_pairs(&line).flatten().filter(|(_, value)| !value.is_empty());
+        prop_assert_eq!(Vec::from_iter(parsers::logfmt_values(&line)), Vec::from_iter(all));
+    }
+
+    #[test]
     fn a_shape_gives_the_form_that_the_parser_gives(
         all in prop::collection::vec(any_log(), 1..60),
     ) {

@@ -1,5 +1,7 @@
 //! Appends the words of one parser to a form.
 
+use twox_hash::XxHash3_64;
+
 use super::words::{ERROR_LABEL, LabelSource, LineParser};
 
 /// A form lists at most so many labels of one parser, with at most so many bytes in their names.
@@ -14,12 +16,22 @@ pub(super) struct WordList<'f> {
     start: usize,
     labels: usize,
     name_bytes: usize,
+    /// A bit for the hash of each name. Most names are new, and need no search in the words.
+    seen: u64,
     is_unlisted: bool,
 }
 
 impl<'f> WordList<'f> {
     pub(super) fn new(parser: LineParser, form: &'f mut String) -> Self {
-        WordList { parser, start: form.len(), form, labels: 0, name_bytes: 0, is_unlisted: false }
+        WordList {
+            parser,
+            start: form.len(),
+            form,
+            labels: 0,
+            name_bytes: 0,
+            seen: 0,
+            is_unlisted: false,
+        }
     }
 
     /// Lists a label if it has a source.
@@ -40,8 +52,15 @@ impl<'f> WordList<'f> {
         self.form.push(' ');
         self.parser.push_word(self.form, label, source);
         let word = &self.form[end + 1..];
+        let name = without_source(word);
+        let bit = 1 << (XxHash3_64::oneshot(name.as_bytes()) % 64);
+        let is_new = self.seen & bit == 0;
+        self.seen |= bit;
+        if is_new {
+            return;
+        }
         let mut earlier = self.form[self.start..end].split(' ');
-        match earlier.find(|other| without_source(other) == without_source(word)) {
+        match earlier.find(|other| without_source(other) == name) {
             None => {}
             Some(other) if other == word => self.form.truncate(end),
             // A key that stands twice has two sources.
@@ -57,5 +76,5 @@ impl<'f> WordList<'f> {
 }
 
 fn without_source(word: &str) -> &str {
-    word.split_once('=').map_or(word, |(name, _)| name)
+    &word[..word.bytes().position(|byte| byte == b'=').unwrap_or(word.len())]
 }

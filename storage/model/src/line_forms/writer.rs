@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::parsers::{json_labels, label_name, logfmt_pairs};
+use super::parsers::{json_labels, label_name, logfmt_values};
 use super::shapes::Shapes;
 use super::sources::RowFields;
 use super::word_list::WordList;
@@ -52,11 +52,8 @@ impl<'v, 'a> FormWriter<'v, 'a> {
     }
 
     fn add_logfmt_words(&mut self, row: usize, line: &str) {
-        if memchr::memchr(b'=', line.as_bytes()).is_none() {
-            return;
-        }
         let mut words = WordList::new(LineParser::Logfmt, &mut self.form);
-        for (key, value) in logfmt_pairs(line).flatten().filter(|it| !it.1.is_empty()) {
+        for (key, value) in logfmt_values(line) {
             let label = label_name(key);
             words.add(&label, || self.fields.source(row, &label, &value));
         }

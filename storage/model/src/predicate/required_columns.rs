@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::facet::deciding;
 use super::within::places_of;
 use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
-use crate::conventions::keys_for_durations;
+use crate::conventions::{EXCEPTION_KEYS, keys_for_durations};
 use crate::field_stats::FieldCounts;
 use crate::labels::{Derived, label_keys, target_keys};
 use crate::{
@@ -267,8 +267,7 @@ impl RequiredColumns {
             Predicate::IsRoot => self.add(&[column::PARENT_SPAN_ID]),
             Predicate::HasException => {
                 self.add(&[column::EVENTS, column::EVENT_NAME]);
-                self.add_attributes(&[]);
-                self.texts = true;
+                self.add_attributes(&EXCEPTION_KEYS.map(str::to_owned));
             }
         }
     }

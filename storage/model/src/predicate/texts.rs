@@ -13,8 +13,13 @@ use crate::{ORIGINAL_KEY, RecordsView, Value, is_text_attribute, message};
 pub fn for_each_text(view: &RecordsView<'_>, row: usize, mut visit: impl FnMut(&str)) {
     let line = view.app_line(row);
     // Each word of a message that is a whole value of its line is a word of that line.
-    let is_in_line = |body: &&str| line.is_some_and(|line| place_in(line, body).is_some());
-    visit_texts(view, row, (view.body(row).filter(|body| !is_in_line(body)), line), &mut visit);
+    let is_value = |line: &str, body: &str| {
+        let is_quoted =
+            |at: usize| line[..at].ends_with('"') && line[at + body.len()..].starts_with('"');
+        line == body || place_in(line, body).is_some_and(is_quoted)
+    };
+    let body = view.body(row).filter(|body| line.is_none_or(|line| !is_value(line, body)));
+    visit_texts(view, row, (body, line), |text| visit(&text));
     let message = searched_message(view, row);
     if let Some(message) = &message {
         visit(message);
@@ -35,16 +40,23 @@ pub fn for_each_indexed_text(
         visit(text, true);
     }
 
-    let mut line = view.app_line(row);
+    let line = view.app_line(row);
     visit_decoded(view, row, [body, message.as_deref(), line], |text| visit(text, false));
-    if let Some((whole, body)) = line.zip(body)
-        && let Some(start) = place_in(whole, body)
-    {
-        visit(&whole[..start], false);
-        visit(&whole[start + body.len()..], false);
-        line = None;
-    }
-    visit_texts(view, row, (None, line), |text| visit(text, false));
+
+    // A line repeats the original, which repeats the body. Only what each of them adds is visited.
+    let mut longest = Cow::Borrowed(body.unwrap_or_default());
+    visit_texts(view, row, (None, line), |text| {
+        match place_in(&text, &longest) {
+            Some(start) => {
+                visit(&text[..start], false);
+                visit(&text[start + longest.len()..], false);
+            }
+            None => visit(&text, false),
+        }
+        if text.len() > longest.len() {
+            longest = text;
+        }
+    });
 }
 
 /// The message of a log, if it may have words that its body lacks.
@@ -65,66 +77,71 @@ fn visit_decoded<const N: usize>(
     }
 }
 
-fn visit_texts(
-    view: &RecordsView<'_>,
+fn visit_texts<'a>(
+    view: &RecordsView<'a>,
     row: usize,
-    (body, mut line): (Option<&str>, Option<&str>),
-    mut visit: impl FnMut(&str),
+    (body, mut line): (Option<&'a str>, Option<&'a str>),
+    mut visit: impl FnMut(Cow<'a, str>),
 ) {
-    [body, view.name(row), view.event_name(row), view.status_message(row)]
-        .into_iter()
-        .flatten()
-        .for_each(&mut visit);
-    let mut visit_attribute = |key: &str, text: &str| {
+    let own = [body, view.name(row), view.event_name(row), view.status_message(row)];
+    own.into_iter().flatten().for_each(|text| visit(text.into()));
+
+    let mut visit_attribute = |key: &str, text: Cow<'a, str>| {
         // An original that ends with the line, behind an envelope, has its words.
         line.take_if(|line| text.strip_suffix(*line).is_some_and(|rest| rest.ends_with(' ')));
+        let has_codes = key == ORIGINAL_KEY && view.message_place(row).is_some();
+        let plain = has_codes.then(|| decoded(&text)).flatten();
         visit(text);
-        if key == ORIGINAL_KEY {
-            visit_decoded(view, row, [Some(text)], &mut visit);
-        }
+        plain.into_iter().for_each(|text| visit(text.into()));
     };
     for column in view.text_columns() {
         if let Some(value) = column.get(row) {
-            visit_attribute(column.key, &value.text());
+            visit_attribute(column.key, value.text());
         }
     }
     if view.may_have_other_attributes() {
         let others = view.other_attributes(row).filter(|(key, _)| is_text_attribute(key));
-        others.for_each(|(key, value)| visit_attribute(key, &value.text()));
+        others.for_each(|(key, value)| visit_attribute(key, value.text()));
     }
-    line.into_iter().for_each(&mut visit);
+    line.into_iter().for_each(|line| visit(line.into()));
+
     if let Some(json) = view.events_json(row)
         && let Ok(Value::Array(events)) = Value::from_json(json)
     {
         for event in &events {
-            event.get("name").and_then(Value::as_str).into_iter().for_each(&mut visit);
+            let name = event.get("name").and_then(Value::as_str);
+            name.into_iter().for_each(|name| visit(name.to_owned().into()));
             if let Some(Value::Map(attributes)) = event.get("attributes") {
-                attributes.iter().for_each(|(_, value)| visit(&value.text()));
+                attributes.iter().for_each(|(_, value)| visit(value.text().into()));
             }
         }
     }
 }
 
-/// Where a text begins in a line that is this text, or has this long text between quotes.
-fn place_in(line: &str, text: &str) -> Option<usize> {
-    /// A shorter text is split into words in less time than it is searched.
-    const SEARCHED_BYTES_MIN: usize = 64;
+/// Where a part begins in a text that is this part, or has this long part between separators. The
+/// words of that text are then those before the part, those of the part, and those behind it.
+fn place_in(text: &str, part: &str) -> Option<usize> {
+    /// A shorter part is split into words in less time than it is searched.
+    const SEARCHED_BYTES_MIN: usize = 24;
     const CANDIDATES_MAX: usize = 4;
-    if line == text {
+    if text == part {
         return Some(0);
     }
-    if text.len() < SEARCHED_BYTES_MIN || !text.is_ascii() {
+    if !(SEARCHED_BYTES_MIN..text.len()).contains(&part.len()) || !part.is_ascii() {
         return None;
     }
 
-    // A searcher for the whole text takes longer to build than to run. Only quotes are tried, and
-    // few, so that the work grows only with the line.
-    let starts = memchr::memchr_iter(b'"', line.as_bytes()).map(|quote| quote + 1);
-    let (head, line_bytes) = (&text.as_bytes()[..8], line.as_bytes());
-    let candidates = starts.filter(|at| line_bytes[*at..].starts_with(head));
-    candidates
-        .take(CANDIDATES_MAX)
-        .find(|at| line[*at..].strip_prefix(text).is_some_and(|rest| rest.starts_with('"')))
+    // A searcher for the whole part takes longer to build than to run. Only few places are
+    // compared, so that the work grows only with the text.
+    let (text, part) = (text.as_bytes(), part.as_bytes());
+    let last_start = text.len() - part.len();
+    let starts = memchr::memchr_iter(part[0], &text[..=last_start]).rev();
+    let candidates = starts.filter(|at| text[*at..].first_chunk::<8>() == part.first_chunk());
+    let separates = |byte: &u8| byte.is_ascii() && !byte.is_ascii_alphanumeric();
+    candidates.take(CANDIDATES_MAX).find(|at| {
+        text[..*at].last().is_none_or(separates)
+            && text[*at..].strip_prefix(part).is_some_and(|rest| rest.first().is_none_or(separates))
+    })
 }
 
 pub(super) fn some_text(

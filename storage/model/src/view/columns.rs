@@ -114,7 +114,7 @@ impl<'a> AttributeColumn<'a> {
         }
     }
 
-    /// Calls `visit` with the column text of each value in some rows.
+    /// Calls `visit` with the column text of each value in some rows, at least once.
     pub fn for_each_text(&self, rows: Range<usize>, mut visit: impl FnMut(&str)) {
         match self.values {
             AttributeValues::Text(texts) => {
@@ -122,8 +122,17 @@ impl<'a> AttributeColumn<'a> {
             }
             AttributeValues::Int(numbers) => {
                 let mut digits = itoa::Buffer::new();
-                rows.filter(|row| numbers.is_valid(*row))
-                    .for_each(|row| visit(digits.format(numbers.value(row))));
+                let mut recent = [None; 256];
+                let values =
+                    rows.filter(|row| numbers.is_valid(*row)).map(|row| numbers.value(row));
+                let is_new =
+                    |value: &i64| recent[usize::from(*value as u8)].replace(*value) != Some(*value);
+                values.filter(is_new).for_each(|value| visit(digits.format(value)));
+            }
+            AttributeValues::Bool(values) => {
+                let own = values.slice(rows.start, rows.len());
+                let counts = [("true", own.true_count()), ("false", own.false_count())];
+                counts.iter().filter(|(_, count)| *count > 0).for_each(|(text, _)| visit(text));
             }
             _ => rows.filter_map(|row| self.get(row)).for_each(|value| visit(&value.text())),
         }

@@ -47,6 +47,7 @@ impl<'a> RecordsView<'a> {
             record_id: self.record_id(row),
             time: self.time(row),
             original_time: self
+                .columns
                 .original_time
                 .and_then(|times| times.is_valid(row).then(|| times.value(row))),
             trace_id: self.trace_id(row),
@@ -56,8 +57,9 @@ impl<'a> RecordsView<'a> {
             attributes,
             resource,
             scope,
-            flags: self.flags.map_or(0, |flags| flags.value(row)),
+            flags: self.columns.flags.map_or(0, |flags| flags.value(row)),
             dropped_attributes_count: self
+                .columns
                 .dropped_attributes_count
                 .map_or(0, |counts| counts.value(row)),
         }
@@ -75,6 +77,7 @@ impl<'a> RecordsView<'a> {
 
     fn log(&self, row: usize, common: CommonFields) -> Log {
         let kind = self
+            .columns
             .body_type
             .and_then(|types| types.get(row))
             .and_then(|letters| letters.bytes().next());
@@ -111,9 +114,15 @@ impl<'a> RecordsView<'a> {
         Span {
             status_message: self.status_message(row).map(str::to_owned),
             events: json_list(self.events_json(row)).iter().map(span_event).collect(),
-            trace_state: string(self.trace_state, row).map(str::to_owned),
-            dropped_events_count: self.dropped_events_count.map_or(0, |counts| counts.value(row)),
-            dropped_links_count: self.dropped_links_count.map_or(0, |counts| counts.value(row)),
+            trace_state: string(self.columns.trace_state, row).map(str::to_owned),
+            dropped_events_count: self
+                .columns
+                .dropped_events_count
+                .map_or(0, |counts| counts.value(row)),
+            dropped_links_count: self
+                .columns
+                .dropped_links_count
+                .map_or(0, |counts| counts.value(row)),
             ..self.span_outline(row, common)
         }
     }
@@ -135,9 +144,10 @@ impl RecordReader<'_, '_> {
     /// The record of a row.
     pub fn record(&mut self, row: usize) -> Record {
         let view = self.view;
-        let resource =
-            shared(&mut self.resources, view.resource, row).unwrap_or_else(|| self.nothing.clone());
-        let scope = view.scope.filter(|_| self.outline.is_none() || view.signal == Signal::Spans);
+        let resource = shared(&mut self.resources, view.columns.resource, row)
+            .unwrap_or_else(|| self.nothing.clone());
+        let scope =
+            view.columns.scope.filter(|_| self.outline.is_none() || view.signal == Signal::Spans);
         let scope = shared(&mut self.scopes, scope, row).unwrap_or_else(|| self.nothing.clone());
         let attributes = match self.outline {
             None => view.sorted_attributes(row, |_| true),
