@@ -50,7 +50,7 @@ pub(crate) use flush_ids::FlushIdSet;
 pub(crate) use footer::FooterRegion;
 pub(crate) use index::BodyWords;
 pub use inspect::{ColumnReport, ShardReport};
-pub(crate) use line_templates::LineColumns;
+pub(crate) use line_templates::{LineColumns, ValuePattern};
 pub(crate) use meta::{CacheKey, ShardMeta};
 pub(crate) use outliers::OutlierRows;
 pub(crate) use packing::PackedFields;

@@ -6,26 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{ColumnValue, ValueKind};
 
-const REQUIRED: u8 = 1;
-const NO_ASCII: u8 = 2;
-const HTML: u8 = 4;
-const SLASH: u8 = 8;
-/// For each byte: why a character that begins with it may be escaped.
-const REASONS: [u8; 256] = {
-    let mut reasons = [NO_ASCII; 256];
-    let mut byte = 0_u8;
-    while byte.is_ascii() {
-        reasons[byte as usize] = match byte {
-            ..b' ' | b'"' | b'\\' => REQUIRED,
-            b'<' | b'>' | b'&' => HTML,
-            b'/' => SLASH,
-            _ => 0,
-        };
-        byte += 1;
-    }
-    reasons
-};
-
 /// The choices that RFC 8259 leaves to a writer. The default has no blanks, and only the escapes
 /// that its section 7 requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -84,8 +64,8 @@ impl JsonStyle {
 
     /// Appends a text with its escapes, and without quotes.
     pub(super) fn write_escaped(self, text: &str, json: &mut Vec<u8>) {
-        let reasons = text.bytes().fold(0, |all, byte| all | REASONS[usize::from(byte)]);
-        if reasons & self.reasons() == 0 {
+        // Without an early end, the compiler tests many bytes at once.
+        if !text.bytes().fold(false, |found, byte| found | self.escapes(byte)) {
             return json.extend_from_slice(text.as_bytes());
         }
         let mut rest = text;
@@ -99,14 +79,12 @@ impl JsonStyle {
     }
 
     /// Whether the character that begins with this byte is escaped.
+    #[inline]
     fn escapes(self, byte: u8) -> bool {
-        REASONS[usize::from(byte)] & self.reasons() != 0
-    }
-
-    /// The bits of the reasons for which it escapes a character.
-    fn reasons(self) -> u8 {
-        let bit = |is_set: bool, reason: u8| if is_set { reason } else { 0 };
-        REQUIRED | bit(self.ascii, NO_ASCII) | bit(self.html, HTML) | bit(self.slashes, SLASH)
+        let is_required = (byte < b' ') | (byte == b'"') | (byte == b'\\');
+        let is_html = (byte == b'<') | (byte == b'>') | (byte == b'&');
+        let is_chosen = (self.ascii & !byte.is_ascii()) | (self.slashes & (byte == b'/'));
+        is_required | is_chosen | (self.html & is_html)
     }
 
     /// Appends JSON that has the default style.

@@ -13,6 +13,7 @@
 //! lines. A log may have two of them ([`Lines`]). A JSON line has a template of its own kind
 //! ([`object`]).
 
+mod candidates;
 mod derive;
 mod fields;
 mod json_style;
@@ -20,23 +21,25 @@ mod object;
 mod template;
 #[cfg(test)]
 mod tests;
+mod value_pattern;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use arrow::array::{
-    Array as _, ArrayRef, AsArray as _, RecordBatch, StringArray, StringBuilder,
-    StringDictionaryBuilder,
-};
+use arrow::array::{Array as _, ArrayRef, AsArray as _, RecordBatch, StringArray, StringBuilder};
 use arrow::buffer::OffsetBuffer;
-use arrow::datatypes::{Field, Int32Type, Schema};
+use arrow::compute::filter_record_batch;
+use arrow::datatypes::{Field, Schema};
 use arrow::error::ArrowError;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{DictionaryView, ORIGINAL_KEY, Signal, attribute_column, column};
+use crate::model::{
+    DictionaryBuilder, DictionaryView, ORIGINAL_KEY, Signal, attribute_column, column,
+};
 use fields::{Fields, Reference};
 use object::{LITERALS_COLUMN, ObjectTemplate, ObjectTemplates};
 use template::Template;
+pub(crate) use value_pattern::ValuePattern;
 
 /// The column of templates that stands in the place of the original lines.
 pub(super) const TEMPLATE_COLUMN: &str = "line_template";
@@ -88,6 +91,11 @@ impl LineDescription {
                 self.columns.insert(name.to_owned());
             }
         }
+    }
+
+    /// Whether some templates may be those of objects, which all refer to the map of attributes.
+    pub(super) fn may_have_objects(&self) -> bool {
+        self.columns.contains(column::ATTRIBUTES)
     }
 
     /// Whether a column of the file has to be read to fill the templates in.
@@ -159,15 +167,14 @@ impl TemplateWriter {
         let Some((at, lines)) = lines else { return Ok(batch.clone()) };
         let known = &mut self.templates[kind as usize];
         let mut fields = Fields::of(kind, signal, batch);
-        let mut templates = StringDictionaryBuilder::<Int32Type>::new();
+        let mut templates = DictionaryBuilder::default();
         let mut literals = StringBuilder::new();
         for (row, line) in lines.iter().enumerate() {
             let found = line.map(|line| known.template_of(line, &mut fields, row));
             templates.append_option(found.map(|(template, _)| template));
             literals.append_option(found.map(|(_, it)| it).filter(|it| !it.is_empty()));
         }
-        let mut stored: Vec<(&str, ArrayRef)> =
-            vec![(kind.template_column(), Arc::new(templates.finish()))];
+        let mut stored: Vec<(&str, ArrayRef)> = vec![(kind.template_column(), templates.finish())];
         if kind == Lines::Application {
             stored.push((LITERALS_COLUMN, Arc::new(literals.finish())));
         }
@@ -236,6 +243,24 @@ impl StoredTemplate {
 pub(super) fn join(signal: Signal, batch: RecordBatch) -> Result<RecordBatch, ArrowError> {
     let batch = join_column(Lines::Original, signal, batch)?;
     join_column(Lines::Application, signal, batch)
+}
+
+/// The same for the rows that may match a search with this pattern. Also returns which of the
+/// `numbers` of all rows they have.
+pub(super) fn join_candidates(
+    signal: Signal,
+    batch: RecordBatch,
+    numbers: &[u32],
+    pattern: &ValuePattern,
+) -> Result<(RecordBatch, Vec<u32>), ArrowError> {
+    let mut batch = join_column(Lines::Original, signal, batch)?;
+    let mut numbers = numbers.to_vec();
+    if let Some(are_kept) = candidates::candidates(signal, &batch, pattern)? {
+        let kept = numbers.iter().zip(&are_kept).filter(|(_, is_kept)| **is_kept);
+        numbers = kept.map(|(number, _)| *number).collect();
+        batch = filter_record_batch(&batch, &are_kept.into())?;
+    }
+    Ok((join_column(Lines::Application, signal, batch)?, numbers))
 }
 
 fn join_column(

@@ -101,6 +101,18 @@ impl Template {
         })
     }
 
+    /// The bytes that its lines may have; none if it refers to more than the time.
+    pub(super) fn alphabet(&self) -> Option<Vec<u8>> {
+        let bytes_of = |part: &Part| match part {
+            Part::Literal(range) => Some(&self.text.as_bytes()[range.clone()]),
+            Part::Reference(Reference::Clock(_) | Reference::Seconds | Reference::Fraction(_)) => {
+                Some(&b"-0123456789:"[..])
+            }
+            Part::Reference(_) => None,
+        };
+        Some(self.parts.iter().map(bytes_of).collect::<Option<Vec<_>>>()?.concat())
+    }
+
     /// Whether it gives this line with the fields of a row.
     pub(super) fn gives(&self, line: &str, fields: &mut Fields<'_>, row: usize) -> bool {
         let mut parts = self.parts.iter();

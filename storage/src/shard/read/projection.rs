@@ -4,7 +4,7 @@ use super::ShardReader;
 use crate::model::{ORIGINAL_KEY, attribute_column, column};
 use crate::predicate::RequiredColumns;
 use crate::shard::file::ShardFile;
-use crate::shard::line_templates::{APP_TEMPLATE_COLUMN, TEMPLATE_COLUMN};
+use crate::shard::line_templates::{APP_TEMPLATE_COLUMN, TEMPLATE_COLUMN, ValuePattern};
 use crate::shard::page_reader::GroupRows;
 use crate::shard::parquet_metadata::{chunk_ranges, page_ranges};
 use crate::shard::row_ranges::RowRanges;
@@ -21,6 +21,8 @@ pub(crate) enum Projection<'a> {
     Columns(&'a RequiredColumns),
     /// The same, for a caller that reads the records of the matching rows next.
     Lookup(&'a RequiredColumns),
+    /// The same, for a search with this pattern. Rows that cannot match may be left out.
+    Candidates(&'a RequiredColumns, &'a ValuePattern),
 }
 
 /// A projection in one shard.
@@ -31,20 +33,23 @@ pub(super) struct WantedFields<'a> {
     pub(super) entries: Option<&'a RequiredColumns>,
     /// Whether the caller reads further rows and columns next.
     pub(super) is_lookup: bool,
+    /// The pattern of the search for which they are read.
+    pub(super) pattern: Option<&'a ValuePattern>,
 }
 
 impl WantedFields<'_> {
     /// These fields as they are stored.
     pub(super) fn of(fields: Vec<usize>) -> Self {
-        WantedFields { fields, entries: None, is_lookup: false }
+        WantedFields { fields, entries: None, is_lookup: false, pattern: None }
     }
 }
 
 impl ShardReader {
     pub(super) fn wanted_fields<'a>(&self, wanted: Projection<'a>) -> WantedFields<'a> {
-        let columns = match wanted {
-            Projection::Records => None,
-            Projection::Columns(columns) | Projection::Lookup(columns) => Some(columns),
+        let (columns, pattern) = match wanted {
+            Projection::Records => (None, None),
+            Projection::Columns(columns) | Projection::Lookup(columns) => (Some(columns), None),
+            Projection::Candidates(columns, pattern) => (Some(columns), Some(pattern)),
         };
         let is_asked = |name: &str| columns.is_none_or(|columns| self.is_wanted(columns, name));
         let signal = self.meta.signal;
@@ -63,6 +68,7 @@ impl ShardReader {
             entries: columns
                 .filter(|it| !it.contain_every_attribute() && !is_in_lines(column::ATTRIBUTES)),
             is_lookup: matches!(wanted, Projection::Lookup(_)),
+            pattern,
         }
     }
 
@@ -89,6 +95,11 @@ impl ShardReader {
                 None => columns.contain(name),
             },
         }
+    }
+
+    /// Whether a read of [`Projection::Candidates`] may leave out rows.
+    pub(crate) fn may_have_json_lines(&self) -> bool {
+        self.app_lines.may_have_objects()
     }
 
     /// Whether the pages with these rows are those of a few sections.

@@ -117,7 +117,11 @@ impl<'a> RowRead<'a> {
         visit: &mut RowVisitor<'_>,
     ) -> Result<bool, ShardError> {
         let signal = self.shard.meta.signal;
-        visit(&RecordsView::new(signal, &stored_form::join(signal, stored)?), numbers)
+        let Some(pattern) = self.wanted.pattern else {
+            return visit(&RecordsView::new(signal, &stored_form::join(signal, stored)?), numbers);
+        };
+        let (batch, numbers) = stored_form::join_candidates(signal, stored, numbers, pattern)?;
+        visit(&RecordsView::new(signal, &batch), &numbers)
     }
 
     /// The columns of the map, if it is wanted.

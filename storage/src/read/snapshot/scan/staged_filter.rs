@@ -7,6 +7,7 @@
 //! columns, because reading most rows of a page separately saves nothing.
 
 use std::cell::OnceCell;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
@@ -16,7 +17,9 @@ use crate::model::{RecordsView, Within};
 use crate::predicate::{
     Comparison, Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_rows,
 };
-use crate::shard::{OutlierRows, Projection, ReadRows, RowRanges, ShardError, ShardReader};
+use crate::shard::{
+    OutlierRows, Projection, ReadRows, RowRanges, ShardError, ShardReader, ValuePattern,
+};
 
 /// A filter that keeps at least one in this many rows is not selective enough for a separate step.
 const LEFT_OF: u64 = 8;
@@ -36,6 +39,7 @@ pub(crate) struct FilterSteps<'a> {
     last: Vec<&'a Predicate>,
     /// But those that search whole lines first ask the index and the bodies.
     unwanted_texts: Vec<&'a Predicate>,
+    unwanted_pattern: LazyPattern,
     /// The number of rows in the pages that were read so far.
     rows_read: AtomicU64,
 }
@@ -48,6 +52,19 @@ struct FilterStep<'a> {
     predicate: &'a Predicate,
     /// Whether the filter proved not to be selective.
     is_unselective: AtomicBool,
+    pattern: LazyPattern,
+}
+
+/// The pattern of a search. It is compiled for the first shard with JSON lines.
+#[derive(Default)]
+struct LazyPattern(OnceLock<Option<ValuePattern>>);
+
+impl LazyPattern {
+    /// None if it saves no work in this shard.
+    fn for_shard(&self, reader: &ShardReader, search: &Predicate) -> Option<&ValuePattern> {
+        let get = || self.0.get_or_init(|| ValuePattern::of(search)).as_ref();
+        reader.may_have_json_lines().then(get).flatten()
+    }
 }
 
 /// What a scan knows of the filters with a separate step in one shard.
@@ -69,10 +86,18 @@ impl<'a> FilterSteps<'a> {
             all.into_iter().partition(|condition| matches!(condition, Predicate::Not(_)));
         let (unwanted_texts, last) = last.into_iter().partition(|it| is_unwanted_text(it));
         first.sort_by_key(|condition| weight(condition));
-        let alone = first
-            .into_iter()
-            .map(|predicate| FilterStep { predicate, is_unselective: AtomicBool::new(false) });
-        FilterSteps { alone: alone.collect(), last, unwanted_texts, rows_read: AtomicU64::new(0) }
+        let step = |predicate| FilterStep {
+            predicate,
+            is_unselective: AtomicBool::new(false),
+            pattern: LazyPattern::default(),
+        };
+        FilterSteps {
+            alone: first.into_iter().map(step).collect(),
+            last,
+            unwanted_texts,
+            unwanted_pattern: LazyPattern::default(),
+            rows_read: AtomicU64::new(0),
+        }
     }
 
     /// Begins a shard, and returns its rows that may match. Only these may be read.
@@ -114,28 +139,28 @@ impl<'a> FilterSteps<'a> {
         let keeps_pages = self.rows_read.fetch_add(around, Relaxed) + around < KEPT_ROWS;
         let read = if keeps_pages { ShardReader::read } else { ShardReader::read_once };
         let undecided = self.alone.iter().zip(&filters.alone).filter(|(_, own)| !own.is_decided);
-        for (FilterStep { predicate, is_unselective }, own) in undecided {
+        for (FilterStep { predicate, is_unselective, pattern }, own) in undecided {
             if rows.is_empty() {
                 return Ok(true);
             }
+            let pattern = pattern.for_shard(reader, predicate);
             if let Some(test) = own.of_bodies.get_or_init(|| BodyTest::of(reader, predicate)) {
                 let found = test.run((reader, read), &rows, cancelled)?;
                 let Some(BodyMatches { matching, undecided }) = found else { return Ok(false) };
-                let Some(others) = left_by(predicate, reader, read, &undecided, cancelled)? else {
-                    return Ok(false);
-                };
+                let others = left_by(predicate, pattern, (reader, read), &undecided, cancelled)?;
+                let Some(others) = others else { return Ok(false) };
                 rows = matching.or(&others);
                 continue;
             }
             // The rows of a section are neighbours, so further steps save all that this one drops.
             let finds_sections = reader.has_sections()
                 && matches!(predicate, Predicate::Field { field: Field::Service, .. });
-            if !finds_sections && is_unselective.load(Relaxed) {
+            if !finds_sections && pattern.is_none() && is_unselective.load(Relaxed) {
                 together.push(predicate);
                 continue;
             }
             let predicate = &reader.known(predicate);
-            let Some(left) = left_by(predicate, reader, read, &rows, cancelled)? else {
+            let Some(left) = left_by(predicate, pattern, (reader, read), &rows, cancelled)? else {
                 return Ok(false);
             };
             if !finds_sections && rows.len() >= JUDGED_ROWS && left.len() * LEFT_OF > rows.len() {
@@ -149,13 +174,13 @@ impl<'a> FilterSteps<'a> {
             let found = unwanted.run((reader, read), &rows, cancelled)?;
             let Some(BodyMatches { matching, undecided }) = found else { return Ok(false) };
             rows = rows.without(&matching);
-            if undecided == rows {
+            let pattern = self.unwanted_pattern.for_shard(reader, &unwanted.asked);
+            if undecided == rows && pattern.is_none() {
                 together.extend(&self.unwanted_texts);
             } else {
-                let Some(others) = left_by(&unwanted.any, reader, read, &undecided, cancelled)?
-                else {
-                    return Ok(false);
-                };
+                let others =
+                    left_by(&unwanted.any, pattern, (reader, read), &undecided, cancelled)?;
+                let Some(others) = others else { return Ok(false) };
                 rows = rows.without(&others);
             }
         }
@@ -177,8 +202,8 @@ impl<'a> FilterSteps<'a> {
 /// The rows that pass one filter; none if the query was cancelled.
 fn left_by(
     predicate: &Predicate,
-    reader: &ShardReader,
-    read: ReadRows,
+    pattern: Option<&ValuePattern>,
+    (reader, read): (&ShardReader, ReadRows),
     rows: &RowRanges,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<Option<RowRanges>, ShardError> {
@@ -189,21 +214,19 @@ fn left_by(
     if let Some(found) = reader.rows_by_code(rows, predicate)? {
         return Ok((!cancelled()).then_some(found));
     }
-    read(
-        reader,
-        rows,
-        Projection::Columns(&RequiredColumns::of(predicate).of_signal(reader.meta.signal)),
-        &mut |view, numbers| {
-            match matching_rows(predicate, view, cancelled) {
-                Some(matching) => matching
-                    .into_iter()
-                    .map(|row| numbers[row as usize])
-                    .for_each(|row| left.push(row..row + 1)),
-                None => goes_on = false,
-            }
-            Ok(goes_on)
-        },
-    )?;
+    let columns = &RequiredColumns::of(predicate).of_signal(reader.meta.signal);
+    let wanted =
+        pattern.map_or(Projection::Columns(columns), |it| Projection::Candidates(columns, it));
+    read(reader, rows, wanted, &mut |view, numbers| {
+        match matching_rows(predicate, view, cancelled) {
+            Some(matching) => matching
+                .into_iter()
+                .map(|row| numbers[row as usize])
+                .for_each(|row| left.push(row..row + 1)),
+            None => goes_on = false,
+        }
+        Ok(goes_on)
+    })?;
     Ok(goes_on.then_some(left))
 }
 

@@ -10,6 +10,8 @@ const BODY_TESTS_MAX: usize = 4;
 /// The searches that no result may match, in one shard.
 pub(super) struct UnwantedTexts {
     /// It holds for a row that matches one of them.
+    pub(super) asked: Predicate,
+    /// The same without what is known of this shard.
     pub(super) any: Predicate,
     /// For each search, the rows that the index leaves, and what their bodies can tell.
     searches: Vec<(RowRanges, Option<BodyTest>)>,
@@ -47,7 +49,8 @@ impl UnwantedTexts {
             }
             searches.push((candidates, test));
         }
-        UnwantedTexts { any: reader.known(&Predicate::Or(all)), searches }
+        let asked = Predicate::Or(all);
+        UnwantedTexts { any: reader.known(&asked), asked, searches }
     }
 
     /// Which of some rows match a search, and which may; none if the query was cancelled.

@@ -160,6 +160,23 @@ impl ObjectTemplate {
         &self.text
     }
 
+    pub(super) fn style(&self) -> JsonStyle {
+        self.layout.style
+    }
+
+    /// Its keys at any depth, as they are written.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.layout.members.iter().flat_map(|member| &member.path).map(String::as_str)
+    }
+
+    /// The templates of the values that no column has as they are written.
+    pub(super) fn computed_values(&self) -> impl Iterator<Item = &Template> {
+        self.writers.iter().filter_map(|writer| match &writer.value {
+            ValueWriter::Text(template) => Some(template),
+            ValueWriter::Field(_) | ValueWriter::Literal => None,
+        })
+    }
+
     /// The columns that it refers to.
     fn columns<'a>(&self, fields: &Fields<'a>) -> Vec<&'a str> {
         let mut names = vec![column::ATTRIBUTES];
