@@ -3,7 +3,7 @@
 //! A table of a rollup lists the time, the id and the request of each error. So it serves any
 //! time range and any buckets, and only records without a rollup are scanned.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
 use needle_sql::ErrorText;
@@ -128,6 +128,8 @@ fn errors_in<'v>(
     let mut version = readers(&FIELDS.version);
     let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
     let sources = LabelSourceReader::new(view);
+    // Errors often repeat their texts.
+    let mut groups: HashMap<[String; 6], String, ahash::RandomState> = HashMap::default();
     rows.iter().map(move |row| {
         let first = |names: &mut Vec<FieldReader<'_, '_>>| {
             names.iter_mut().find_map(|name| name.text(*row as usize))
@@ -136,8 +138,10 @@ fn errors_in<'v>(
         let [.., name, _] = &parts;
         let label = (!name.is_empty()).then(|| sources.get(*row as usize).label()).flatten();
         let label = label.filter(|label| label != name || !name.contains(' '));
+        let group_of =
+            |all: &[String; 6]| ErrorText::of(all.each_ref().map(String::as_str)).group();
         let shape = Shape {
-            text: ErrorText::of(parts.each_ref().map(String::as_str)).group(),
+            text: groups.entry(parts).or_insert_with_key(group_of).clone(),
             version: first(&mut version),
             is_error: errors.next_if_eq(row).is_some(),
             has_trace: view.trace_id(*row as usize).is_some(),

@@ -98,6 +98,18 @@ pub(crate) fn is_large(shard: &ShardMeta, merge_bytes_max: u64) -> bool {
         || shard.rows >= LARGE_ROWS
 }
 
+/// Among shards with these sizes in memory, the one that must not be merged with the others. A
+/// single shard always fits, because it was built in memory.
+///
+/// A full flush of long lines has few rows, and its file is small if the lines are alike. Only its
+/// footer shows that it has more than its share of a merge.
+pub(super) fn too_large(sizes: &[u64], merge_bytes_max: u64) -> Option<usize> {
+    let (number, largest) = sizes.iter().enumerate().max_by_key(|(_, bytes)| **bytes)?;
+    let is_too_large = largest.saturating_mul(MERGE_FACTOR as u64) > merge_bytes_max
+        || sizes.iter().sum::<u64>() > merge_bytes_max;
+    (sizes.len() > 1 && is_too_large).then_some(number)
+}
+
 fn tier(shard: &ShardMeta) -> u32 {
     (shard.rows / MIN_LEVEL_ROWS).max(1).ilog(MERGE_FACTOR as u64)
 }

@@ -11,6 +11,7 @@ use object_store::path::Path;
 
 use super::claim::Claim;
 use super::flush::{FlushError, NewShard, ShardWriter};
+use super::merge_policy::too_large;
 use super::purge_filter::PurgeFilter;
 use crate::ownership::{is_in_nested_place, shard_name};
 use crate::shard::{FlushIdSet, ShardError, ShardMeta, ShardReader, classify_read};
@@ -22,8 +23,8 @@ pub(crate) enum RewriteOutcome {
     Shard(ShardMeta),
     /// None of their records was left.
     Nothing,
-    /// Nothing was done, because together they need too much memory.
-    TooLarge,
+    /// Nothing was done, because the shard with this number needs too much memory.
+    TooLarge(usize),
     /// Nothing was done, because the shard with this number cannot share a file with those before.
     Misfit(usize),
     /// Nothing was done, because the store closes.
@@ -42,10 +43,9 @@ impl ShardWriter {
             reading(shard, || ShardReader::open(self.objects.clone(), (*shard).clone()))
         });
         let readers: Vec<ShardReader> = readers.collect::<Result<_, _>>()?;
-        // A single shard always fits, because it was built in memory.
-        let bytes: u64 = readers.iter().map(ShardReader::memory_bytes).sum();
-        if readers.len() > 1 && bytes > self.merge_bytes_max {
-            return Ok(RewriteOutcome::TooLarge);
+        let sizes = Vec::from_iter(readers.iter().map(ShardReader::memory_bytes));
+        if let Some(number) = too_large(&sizes, self.merge_bytes_max) {
+            return Ok(RewriteOutcome::TooLarge(number));
         }
         let mut batches: Vec<RecordBatch> = Vec::new();
         for reader in &readers {

@@ -7,8 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use arrow::array::{Array, ArrayRef, RecordBatch, UInt64Array};
-use arrow::compute::concat_batches;
+use arrow::array::{Array, ArrayRef, AsArray as _, RecordBatch, UInt64Array, new_null_array};
+use arrow::compute::concat;
+use arrow::datatypes::{DataType, UInt64Type};
 use arrow::error::ArrowError;
 
 use super::word_filter::WordFilter;
@@ -16,7 +17,8 @@ use crate::line_forms::with_forms;
 use crate::model::field_stats::FieldCounts;
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{
-    IdHash, IdTerm, Record, RecordId, RecordsView, Signal, Tenant, UnixNanos, record_batches,
+    DictionaryBuilder, DictionaryView, IdHash, IdTerm, Record, RecordId, RecordsView, Signal,
+    Tenant, UnixNanos, record_batches,
 };
 use crate::predicate::Predicate;
 use crate::wal::{DecodedRequest, Frame, RawRequest, SharedDecoder};
@@ -24,7 +26,7 @@ use crate::wal::{DecodedRequest, Frame, RawRequest, SharedDecoder};
 /// Small batches are coalesced up to this many rows, so that a query reads few of them.
 const COALESCED_ROWS_MAX: usize = 16_384;
 /// And up to this many bytes. Copying larger ones costs ingest more than it saves queries.
-const COALESCED_BYTES_MAX: usize = 3 << 19;
+const COALESCED_BYTES_MAX: usize = 1 << 19;
 /// Each join has a fixed cost for every column. So it waits for this many batches, unless fewer
 /// have half of the bytes.
 const COALESCED_BATCHES_MIN: usize = 8;
@@ -148,12 +150,16 @@ impl MemBatch {
 
     /// The lowest record id in it.
     pub(crate) fn record_first(&self) -> RecordId {
-        self.view().record_id(0)
+        RecordId(self.record_ids()[0])
     }
 
     /// The highest record id in it.
     pub(crate) fn record_last(&self) -> RecordId {
-        self.view().record_id(self.records.num_rows() - 1)
+        RecordId(self.record_ids()[self.records.num_rows() - 1])
+    }
+
+    fn record_ids(&self) -> &[u64] {
+        self.records.column(0).as_primitive::<UInt64Type>().values()
     }
 
     /// The rows that may match, judging by ids and words, ascending.
@@ -203,8 +209,10 @@ impl MemBatch {
     /// Joins several batches of one tenant and signal into one.
     pub(crate) fn join(run: &[Arc<MemBatch>]) -> Result<MemBatch, ArrowError> {
         let first = &run[0];
-        let records =
-            concat_batches(&first.records.schema(), run.iter().map(|batch| &batch.records))?;
+        let parts = |at| Vec::from_iter(run.iter().map(|batch| &**batch.records.column(at)));
+        let columns = (0..first.records.num_columns()).map(|at| join_column(&parts(at)));
+        let columns = columns.collect::<Result<_, _>>()?;
+        let records = RecordBatch::try_new(first.records.schema(), columns)?;
         let mut ids: Vec<(IdHash, u32)> =
             Vec::with_capacity(run.iter().map(|batch| batch.ids.len()).sum());
         let mut rows = 0;
@@ -227,6 +235,22 @@ impl MemBatch {
             was_searched: AtomicBool::new(false),
         })
     }
+}
+
+/// Joins the parts of a column. For columns of nulls and for dictionaries, Arrow's `concat` has a
+/// high cost for each part, and it keeps the texts of each (`concat_fallback` in arrow-select).
+fn join_column(parts: &[&dyn Array]) -> Result<ArrayRef, ArrowError> {
+    if let DataType::Dictionary(..) = parts[0].data_type() {
+        let mut texts = DictionaryBuilder::default();
+        for part in parts.iter().map(|part| DictionaryView::new(*part)) {
+            texts.append_rows(&[part], (0..part.keys.len()).map(|row| (0, row)));
+        }
+        return Ok(texts.finish());
+    }
+    if parts.iter().all(|part| part.null_count() == part.len()) {
+        return Ok(new_null_array(parts[0].data_type(), parts.iter().map(|it| it.len()).sum()));
+    }
+    concat(parts)
 }
 
 /// Selects the batches to coalesce, in order of acceptance: of one tenant and signal, with none of

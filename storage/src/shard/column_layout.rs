@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 use arrow::array::{
     Array, ArrayBuilder, ArrayRef, BooleanBuilder, Float64Builder, Int64Array, Int64Builder,
-    RecordBatch, StringBuilder, StringDictionaryBuilder, new_null_array,
+    RecordBatch, StringBuilder, new_null_array,
 };
 use arrow::compute::interleave;
-use arrow::datatypes::{DataType, Field, Int32Type, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use indexmap::IndexMap;
 use twox_hash::XxHash3_64;
 
 use super::ShardError;
 use crate::model::{
-    AttributesBuilder, ColumnValue, ORIGINAL_KEY, RecordsView, Signal, ValueKind, attribute_column,
-    column, dictionary_type,
+    AttributesBuilder, ColumnValue, DictionaryBuilder, DictionaryView, ORIGINAL_KEY, RecordsView,
+    Signal, ValueKind, attribute_column, column, dictionary_type,
 };
 
 /// The number of rows that are sampled to choose the columns.
@@ -284,6 +284,15 @@ fn gather_column(
             .unwrap_or_else(|| new_null_array(field.data_type(), batch.num_rows()))
     };
     let sources: Vec<ArrayRef> = batches.iter().map(source).collect();
+    if sources.iter().all(|source| source.null_count() == source.len()) {
+        return Ok(new_null_array(field.data_type(), order.len()));
+    }
+    if *field.data_type() == dictionary_type() {
+        let mut texts = DictionaryBuilder::default();
+        let sources = Vec::from_iter(sources.iter().map(|source| DictionaryView::new(source)));
+        texts.append_rows(&sources, order.iter().copied());
+        return Ok(texts.finish());
+    }
     interleave(&sources.iter().map(AsRef::as_ref).collect::<Vec<&dyn Array>>(), order)
 }
 
@@ -302,7 +311,7 @@ struct ColumnWriter<'a> {
     slots: Vec<Vec<Option<usize>>>,
     columns: Vec<ColumnBuilder>,
     others: AttributesBuilder,
-    request_keys: StringDictionaryBuilder<Int32Type>,
+    request_keys: DictionaryBuilder,
     /// For each column, and for the start of a row: the column of the key that followed it last.
     /// Most rows have their keys in the same order, also if some are absent.
     successors: Vec<usize>,
@@ -330,7 +339,7 @@ impl<'a> ColumnWriter<'a> {
             slots,
             columns,
             others: AttributesBuilder::default(),
-            request_keys: StringDictionaryBuilder::new(),
+            request_keys: DictionaryBuilder::default(),
             successors: vec![0; layout.own.len() + 1],
         }
     }
@@ -364,7 +373,7 @@ impl<'a> ColumnWriter<'a> {
             columns: self.columns.into_iter().map(|column| column.finish(order.len())).collect(),
             others,
             other_types,
-            request_keys: Arc::new(self.request_keys.finish()),
+            request_keys: self.request_keys.finish(),
         }
     }
 }

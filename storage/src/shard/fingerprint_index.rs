@@ -67,6 +67,7 @@ impl Fingerprint {
     }
 
     /// The key of a field's value.
+    #[inline]
     pub(super) fn of_value(field: FieldKey, value: &str) -> Fingerprint {
         Fingerprint(XxHash3_64::oneshot_with_seed(field.0, value.as_bytes()))
     }
@@ -115,14 +116,15 @@ pub(super) struct FingerprintIndexBuilder {
     page: u32,
     /// The first row of the next page.
     page_end: u32,
-    recent: Box<[Option<u64>; RECENT_ENTRIES]>,
+    /// Keys by their low bits. The lowest is set in each, so that 0 is none.
+    recent: Box<[u64; RECENT_ENTRIES]>,
     entries: Vec<u64>,
     ids: Vec<IdHash>,
 }
 
 impl FingerprintIndexBuilder {
     pub(super) fn new(page_rows: u32) -> FingerprintIndexBuilder {
-        let (recent, entries, ids) = (Box::new([None; RECENT_ENTRIES]), Vec::new(), Vec::new());
+        let (recent, entries, ids) = (Box::new([0; RECENT_ENTRIES]), Vec::new(), Vec::new());
         FingerprintIndexBuilder { page_rows, page: 0, page_end: page_rows, recent, entries, ids }
     }
 
@@ -130,7 +132,7 @@ impl FingerprintIndexBuilder {
     #[inline]
     pub(super) fn page_of(&mut self, row: u32) -> u32 {
         if row >= self.page_end {
-            self.recent.fill(None);
+            self.recent.fill(0);
             self.page = row / self.page_rows;
             self.page_end = (self.page + 1).saturating_mul(self.page_rows);
         }
@@ -154,7 +156,8 @@ impl FingerprintIndexBuilder {
     #[inline]
     pub(super) fn add(&mut self, key: Fingerprint, row: u32) -> bool {
         let page = self.page_of(row);
-        let is_new = self.recent[key.0 as usize % RECENT_ENTRIES].replace(key.0) != Some(key.0);
+        let recent = &mut self.recent[key.0 as usize % RECENT_ENTRIES];
+        let is_new = std::mem::replace(recent, key.0 | 1) != key.0 | 1;
         if is_new {
             self.add_to_page(key, page);
         }

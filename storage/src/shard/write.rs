@@ -42,6 +42,8 @@ const COMPRESSION_LEVEL: i32 = 3;
 /// Bodies are a third of a shard, and the only column that benefits from a higher level: 6 saves an
 /// eighth of it.
 const TEXT_COMPRESSION_LEVEL: i32 = 6;
+/// Ids are random, and repeat only in neighbouring rows. A longer search finds nothing more.
+const ID_COMPRESSION_LEVEL: i32 = 1;
 /// The number of rows that are copied at a time, so that the columns of a shard are never
 /// completely in memory.
 const CHUNK_ROWS: usize = 8_192;
@@ -418,15 +420,11 @@ fn properties(
     for name in [column::RECORD_ID, time, column::OBSERVED_AFTER, column::DURATION] {
         properties = encoded(properties, name, Encoding::DELTA_BINARY_PACKED);
     }
-    for name in [
-        column::TRACE_ID,
-        column::SPAN_ID,
-        column::PARENT_SPAN_ID,
-        column::REQUEST_ID,
-        column::BODY,
-    ] {
-        properties = encoded(properties, name, Encoding::PLAIN);
+    for name in [column::TRACE_ID, column::SPAN_ID, column::PARENT_SPAN_ID, column::REQUEST_ID] {
+        properties = encoded(properties, name, Encoding::PLAIN)
+            .set_column_compression(ColumnPath::from(name), zstd(ID_COMPRESSION_LEVEL));
     }
+    properties = encoded(properties, column::BODY, Encoding::PLAIN);
     if sections.shared_rows.is_some() {
         // Their dictionary would be that of the first sections, and each read would need it.
         let values = [column::ATTRIBUTES, "key_value", "value"].map(String::from).to_vec();

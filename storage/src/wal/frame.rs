@@ -40,8 +40,9 @@ const VERSION_WITHOUT_ZONE: u8 = 1;
 pub(super) const HEADER_BYTES: usize = 72;
 /// The length that marks an absent text.
 const ABSENT: u16 = u16::MAX;
-/// Level 1: the log is written once and rarely read, so CPU time matters more than size.
-const COMPRESSION_LEVEL: i32 = 1;
+/// The log is written once and rarely read, so CPU time matters more than size. A negative level
+/// builds no Huffman table (`ZSTD_literalsCompressionIsDisabled` in zstd).
+const COMPRESSION_LEVEL: i32 = -1;
 
 /// Requests of many records rarely compress by more than this factor.
 const EXPANSION_USUAL: usize = 16;

@@ -70,6 +70,9 @@ impl WordsBuilder {
     }
 
     fn add_run(&mut self, run: &str, at: TermPlace, pages: &mut FingerprintIndexBuilder) -> Added {
+        if !run.bytes().fold(false, |found, byte| found | byte.is_ascii_uppercase()) {
+            return self.add_term(run, at, pages);
+        }
         let mut lower = std::mem::take(&mut self.lower);
         run.clone_into(&mut lower);
         lower.make_ascii_lowercase();

@@ -235,12 +235,8 @@ impl StoreInner {
                 maintenance.misfits.insert(chosen[number].path.clone());
                 return Ok(true);
             }
-            Ok(RewriteOutcome::TooLarge) => {
-                let largest = chosen
-                    .iter()
-                    .max_by_key(|shard| shard.bytes)
-                    .expect("a merge has at least two sources");
-                maintenance.too_large.insert(largest.path.clone());
+            Ok(RewriteOutcome::TooLarge(number)) => {
+                maintenance.too_large.insert(chosen[number].path.clone());
                 return Ok(true);
             }
             Err(error) => {

@@ -210,6 +210,13 @@ impl<'c> ComparisonCollector<'c> {
 
     fn count_columns(&mut self, view: &RecordsView<'_>, rows: &[u32], side: usize) {
         for (place, facet) in &self.facets {
+            if self.counts.is_left_out(place) {
+                let mut present = 0;
+                let mut add = |number: Option<u32>, count| present += number.map_or(0, |_| count);
+                FacetValues::of(Some(facet), view).count(rows, &mut |_| 0, &mut add);
+                self.counts.add(place.clone(), "", side, present);
+                continue;
+            }
             let mut numbers: HashMap<String, u32, ahash::RandomState> = HashMap::default();
             let mut counts: Vec<u64> = Vec::new();
             let mut number_of = |value: &str| match numbers.get(value) {
