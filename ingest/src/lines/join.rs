@@ -41,6 +41,9 @@ impl Tail {
             takes_next,
             is_error_named,
             ends_with_frame,
+            ends_with_error: self.is_trace
+                && self.ends_trace(line)
+                && !line.trim_end().ends_with(':'),
             stage: if ends_with_frame { Stage::Thrown } else { self.stage_after(line) },
         }
     }
@@ -150,12 +153,13 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
     !line.contains('\n') && (is_sure || is_go_frame || precedes_frame)
 }
 
-/// Whether a line begins another stack trace: directly below a frame, or below a record that is
-/// nothing but a trace. Any other one may be quoted in the message of an error.
+/// Whether a line begins another stack trace: directly below the last line of one, or below a
+/// record that is nothing but a trace. Any other one may be quoted in the message of an error.
 pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
     let begins = |line: &str| line == TRACEBACK || is_exception(line);
     let is_complete = tail.stage == Stage::Thrown && !tail.is_trace;
-    is_complete && (tail.ends_with_frame || begins(first)) && (begins(line) || names_error(line))
+    let is_at_end = tail.ends_with_frame || tail.ends_with_error && line == TRACEBACK;
+    is_complete && (is_at_end || begins(first)) && (begins(line) || names_error(line))
 }
 
 /// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.

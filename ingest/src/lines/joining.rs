@@ -64,7 +64,8 @@ impl<'t> InputReader<'_, '_, 't> {
             let is_part = match Tagged::of(text) {
                 Some(tagged) => earlier.has_id(tagged.id) && tagged.continues(end.tail),
                 None => {
-                    join::continues(end.tail, text) || end.takes_plain && join::names_error(text)
+                    let may_begin_trace = end.takes_plain && !end.tail.is_trace();
+                    join::continues(end.tail, text) || may_begin_trace && join::names_error(text)
                 }
             };
             is_part
@@ -310,8 +311,7 @@ impl<'t> InputReader<'_, '_, 't> {
     /// of a table: the line lacks the level that the record has, and its time is of another day.
     fn is_quoted(&self, head: &Head<'_>, open: &OpenEnd, record_time: Option<UnixNanos>) -> bool {
         const DAY_NS: u64 = 86_400_000_000_000;
-        let dated = head.time.filter(|text| has_year(text));
-        let time = || dated.and_then(|text| self.times.leading(text)).map(|it| it.time);
+        let time = || Some(self.times.leading(head.time.filter(|text| has_year(text))?)?.time);
         open.names_end.is_some() && head.level.is_none() && !is_within(record_time, time(), DAY_NS)
     }
 

@@ -160,7 +160,9 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
     let with_code = ["TypeError: one", "    at pay (/app/a.js:1:1) {", "  code: 'X'", "}"];
     let of_node = ["TypeError [ERR_INVALID_URL]: no", node[1]];
     let python = ["Traceback (most recent call last):", "  File \"a.py\", line 1", "KeyError: 4"];
-    let cases: [(Vec<&str>, &[usize]); 7] = [
+    let cases: [(Vec<&str>, &[usize]); 9] = [
+        ([&[FAILED][..], &python, &python].concat(), &[4, 3]),
+        ([&PANIC[..4], &node].concat(), &[4, 2]),
         ([python, python].concat(), &[3, 3]),
         ([&[FAILED][..], &node, &of_node].concat(), &[3, 2]),
         ([&[FAILED][..], &with_code, &node].concat(), &[5, 2]),
@@ -181,6 +183,7 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
 
     // A message announces a trace that it quotes.
     one(&[FAILED, THROWN, FRAME, "Root cause:", THROWN, FRAME].join("\n"));
+    one(&[&[FAILED][..], &python[..2], &["RuntimeError: in worker:"], &python].concat().join("\n"));
 }
 
 #[test]
