@@ -8,6 +8,7 @@ use needle_storage::{DecodedRequest, RawRequest};
 use crate::boundaries::Boundary;
 use crate::ids::IdFinder;
 use crate::line_formats::LineFormatCache;
+use crate::lines::Shapes;
 use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
@@ -25,6 +26,7 @@ pub(crate) struct Decoder {
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
     pub(crate) open_records: OpenRecords,
+    pub(crate) shapes: Shapes,
 }
 
 impl Decoder {
@@ -37,6 +39,7 @@ impl Decoder {
             line_formats,
             keeps_lines: false,
             open_records: OpenRecords::default(),
+            shapes: Shapes::default(),
         }
     }
 }
@@ -186,7 +189,8 @@ impl DecodeBudget {
         self.elements(1)
     }
 
-    fn elements(&mut self, count: usize) -> Result<(), DecodeError> {
+    /// The same for several.
+    pub(crate) fn elements(&mut self, count: usize) -> Result<(), DecodeError> {
         self.elements += count;
         if self.elements > self.elements_max {
             Err(DecodeError::Elements(self.elements_max))

@@ -77,6 +77,9 @@ impl TextPatterns {
 
     /// Takes every id that `text` names.
     pub(super) fn find(&self, text: &str, found: &mut FoundIds) {
+        if !has_sign(text) && !has_hyphenated_id(text) {
+            return;
+        }
         let (mut unnamed, mut is_only) = (None, true);
         let mut at = 0;
         // Most texts have no id, and finding that out needs no groups.
@@ -91,12 +94,18 @@ impl TextPatterns {
                 take_context_id(key, value, found);
                 continue;
             }
-            let Some(captures) = self.any.captures_at(text, matched.start()) else { break };
-            if let Some(value) = captures.name("request") {
-                at -= take_request(&captures["between"], value.as_str(), found);
-                continue;
+            let mut uuid =
+                Some(matched).filter(|it| is_uuid(it.as_str()) && !has_sign(it.as_str()));
+            if uuid.is_none() {
+                let Some(captures) = self.any.captures_at(text, matched.start()) else { break };
+                if let Some(value) = captures.name("request") {
+                    at -= take_request(&captures["between"], value.as_str(), found);
+                    continue;
+                }
+                uuid = captures.name("bracket").or_else(|| captures.name("bare"));
+                take(&captures, found);
             }
-            if let Some(id) = captures.name("bracket").or_else(|| captures.name("bare")) {
+            if let Some(id) = uuid {
                 let before = &text[text
                     .floor_char_boundary(id.start().saturating_sub(LABEL_BYTES_MAX))
                     ..id.start()];
@@ -104,7 +113,6 @@ impl TextPatterns {
                 is_only &= unnamed.is_none_or(|(other, _)| other == id.as_str());
                 unnamed = unnamed.filter(|(_, may_be)| *may_be).or(Some((id.as_str(), may_be)));
             }
-            take(&captures, found);
         }
         // Where the line names another thing, too, it is not the request's.
         let unnamed = unnamed
@@ -116,20 +124,31 @@ impl TextPatterns {
     }
 }
 
-/// Whether a pattern other than a bare UUID may match. Each has a sign or a bracket, or it is an
-/// id with hyphens: the shortest is that of X-Ray.
+/// Whether a pattern other than a bare UUID may match.
 pub(super) fn may_name_id(text: &str) -> bool {
-    const XRAY_BYTES: usize = 35;
-    const UUID_BYTES: usize = 36;
-    text.bytes().any(|byte| matches!(byte, b'=' | b':' | b'[' | 0x80..))
-        || text.len() >= XRAY_BYTES
-            && text.contains('-')
-            && (text.len() != UUID_BYTES || text.as_bytes()[8] != b'-')
+    has_sign(text) || has_hyphenated_id(text) && !is_uuid(text)
 }
 
-/// Takes the id of a trace or a span. Only the key of a span has a `p`.
+/// Whether a text may have the sign behind a key, or a bracket.
+fn has_sign(text: &str) -> bool {
+    // Without an early end, the compiler tests many bytes at once.
+    text.bytes().fold(false, |found, byte| found | matches!(byte, b'=' | b':' | b'[' | 0x80..))
+}
+
+/// Whether a text may have one of the other patterns. The shortest is the id of X-Ray.
+fn has_hyphenated_id(text: &str) -> bool {
+    const XRAY_BYTES: usize = 35;
+    text.len() >= XRAY_BYTES && memchr::memchr(b'-', text.as_bytes()).is_some()
+}
+
+/// Whether a text has the length and the hyphens of a UUID.
+fn is_uuid(text: &str) -> bool {
+    text.len() == 36 && [8, 13, 18, 23].into_iter().all(|at| text.as_bytes()[at] == b'-')
+}
+
+/// Takes the id behind the key of a trace or a span.
 fn take_context_id(key: &str, value: &str, found: &mut FoundIds) {
-    if key.contains(['p', 'P']) {
+    if key.as_bytes().windows(4).any(|word| word.eq_ignore_ascii_case(b"span")) {
         found.spans.extend(parse_span(value).map(|id| (IdSource::Text, id)));
     } else if let Some(id) = parse_trace(value) {
         found.trace(IdSource::Text, id);

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::carrier::{self, Carrier};
+use super::entry::text_place;
 use super::fields::Field;
 use super::input::{Framing, Inputs};
 use super::input_reader::InputReader;
@@ -10,46 +11,57 @@ use super::kind::Kind;
 use super::messages::Message;
 use super::records::Record;
 use super::sender::keep_stated_names;
+use super::shapes::Shape;
 use crate::decode::DecodeError;
 use crate::line_formats::CompiledFormat;
 
+/// The line within an object.
+pub(super) struct CarriedLine {
+    carrier: Carrier,
+    /// The place of its field.
+    at: usize,
+    /// The key of the input that gets it.
+    key: u64,
+}
+
 impl<'t> InputReader<'_, '_, 't> {
-    /// The key of the input that gets the text of an object; none if that is its own message.
-    pub(super) fn key_of_carried(
+    /// Finds the line that an object carries; none if its text is its own message.
+    pub(super) fn carried_line(
         &self,
         carrier: Carrier,
-        fields: &[Field<'_>],
+        (fields, shape): (&[Field<'_>], Option<&Shape>),
         source: u64,
         format: Option<&CompiledFormat>,
-    ) -> Option<u64> {
+    ) -> Option<CarriedLine> {
         if format.is_some_and(|format| format.keys.message.is_some()) && carrier == Carrier::Unknown
         {
             return None;
         }
-        let (_, line) = carrier::line_of(fields)?;
+        let at = text_place(fields, shape)?;
+        let line = carrier::line_in(&fields[at])?;
         let key = || Inputs::key(self.input.key ^ source, fields);
         let is_carried = carrier > Carrier::Unknown
             || format.is_some_and(|format| format.matches(&line))
             || self.times.begins_log_line(&line)
             // The further lines of a record come in objects like that of its first.
             || !self.carried.all.is_empty() && self.carried.has(key());
-        is_carried.then(key)
+        is_carried.then(|| CarriedLine { carrier, at, key: key() })
     }
 
-    /// Passes the line that an object carries to the input with this key. `object` has the lines of
-    /// the object, and what its own envelopes say.
+    /// Passes the line that an object carries to its input. `object` has the lines of the object,
+    /// and what its own envelopes say.
     pub(super) fn carry(
         &mut self,
         object: Record<'t>,
-        carrier: Carrier,
-        key: u64,
+        carried: CarriedLine,
         mut fields: Vec<Field<'t>>,
     ) -> Result<(), DecodeError> {
+        let CarriedLine { carrier, at, key } = carried;
         self.count_row()?;
         // Nothing rewrites `log` in the record of a container's stream, and it is the whole line.
-        let is_of_container = carrier::line_of(&fields).is_some_and(|(key, _)| key == "log")
-            && fields.iter().any(|field| field.key == "stream");
-        let line = carrier::take_line(&mut fields).unwrap_or_default();
+        let is_of_container =
+            fields[at].key == "log" && fields.iter().any(|field| field.key == "stream");
+        let line = carrier::take_line_at(&mut fields, at);
         let first = object.lines.first;
         // What a runtime or a collector has wrapped is the application's, unless it is Docker's.
         let is_wrapped =

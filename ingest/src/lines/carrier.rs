@@ -128,24 +128,27 @@ pub(super) fn has_level(fields: &[Field<'_>]) -> bool {
     fields.iter().any(|field| field.key == "level") || stated_level(fields).is_some()
 }
 
-/// The line among the fields of an object.
-pub(super) fn line_of<'f>(fields: &'f [Field<'_>]) -> Option<(&'f str, Cow<'f, str>)> {
-    let Field { key, value, .. } = &fields[text_place(fields)?];
-    match value {
-        FieldValue::Text(text) => Some((key, Cow::Borrowed(text))),
-        _ => Some((key, Cow::Owned(super::entry::text_of_bytes(key, value)?))),
+/// The line among the fields of an object, and the place of its field.
+pub(super) fn line_of<'f>(fields: &'f [Field<'_>]) -> Option<(usize, Cow<'f, str>)> {
+    let at = text_place(fields, None)?;
+    Some((at, line_in(&fields[at])?))
+}
+
+/// The line that a field holds.
+pub(super) fn line_in<'f>(field: &'f Field<'_>) -> Option<Cow<'f, str>> {
+    match &field.value {
+        FieldValue::Text(text) => Some(Cow::Borrowed(text)),
+        value => super::entry::text_of_bytes(&field.key, value).map(Cow::Owned),
     }
 }
 
-/// Takes the line out of the fields of an object.
-pub(super) fn take_line<'t>(fields: &mut Vec<Field<'t>>) -> Option<Cow<'t, str>> {
-    line_of(fields)?;
-    let at = text_place(fields)?;
+/// Takes the line out of the field at this place.
+pub(super) fn take_line_at<'t>(fields: &mut Vec<Field<'t>>, at: usize) -> Cow<'t, str> {
     let (_, line) = take_text(&mut fields[at]);
     if fields[at].value == FieldValue::Empty {
         fields.remove(at);
     }
-    Some(line)
+    line
 }
 
 /// Whether a collector has marked the line as a part of one: Fluent Bit's parsers for CRI, and

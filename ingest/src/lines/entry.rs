@@ -1,7 +1,6 @@
 //! A record while it is read: what its fields say of time, text, level and service.
 
 use std::borrow::Cow;
-use std::cmp::Reverse;
 
 use needle_storage::model::colours::without_text_colours;
 use needle_storage::model::{ENVELOPE_SUFFIX, Severity, UnixNanos, Value, ValueKind};
@@ -11,6 +10,7 @@ use super::fields::{Field, FieldValue, rename_conflicts};
 use super::key_choice::{Candidate, SourceKeys, candidates};
 use super::keys::{KeyRole, Role, TimeKey, role_of, time_key};
 use super::kind::Kind;
+use super::shapes::Shape;
 use crate::severity::{Scale, severity_of_letter, severity_of_word};
 use crate::timestamps::{TimestampParser, of_number};
 
@@ -65,7 +65,7 @@ impl Weight<'static> {
         time: Evidence::Stated,
         level: Evidence::Stated,
         service: Some(Evidence::Stated),
-        keys: SourceKeys { votes: None, named: None, is_of_earlier_version: false },
+        keys: SourceKeys { votes: None, named: None, listed: None, is_of_earlier_version: false },
     };
     /// Of an object that is a line: applications also use `time` for what a record is about.
     pub(super) const WITHIN: Weight<'static> = Weight { time: Evidence::Form, ..Weight::LINE };
@@ -135,7 +135,7 @@ impl<'t> Entry<'t> {
         times: &TimestampParser<'_>,
     ) {
         // The place of a key shows something only in the line of a logger.
-        let mut roles = candidates(&fields, weight.keys);
+        let mut roles = candidates(&fields, weight.keys).into_owned();
         roles.sort_by_key(|it| (it.key.role, it.rank, it.key.order));
 
         let [level, time, service] = self.offer_keys(&fields, &roles, true, weight, times);
@@ -281,16 +281,15 @@ fn is_kept(key: &str) -> bool {
 }
 
 /// Removes the fields at some places.
-fn remove(fields: &mut Vec<Field<'_>>, mut places: [Option<usize>; 4]) {
-    places.sort_unstable_by_key(|at| Reverse(*at));
-    for at in places.into_iter().flatten() {
-        fields.remove(at);
-    }
+fn remove(fields: &mut Vec<Field<'_>>, places: [Option<usize>; 4]) {
+    let mut numbers = 0..;
+    fields.retain(|_| !places.contains(&numbers.next()));
 }
 
 /// The place of the field that is the text of a record.
-pub(super) fn text_place(fields: &[Field<'_>]) -> Option<usize> {
-    text_among(&candidates(fields, SourceKeys::default()), fields)
+pub(super) fn text_place(fields: &[Field<'_>], shape: Option<&Shape>) -> Option<usize> {
+    let keys = SourceKeys { listed: shape.map(|it| &*it.candidates), ..SourceKeys::default() };
+    text_among(&candidates(fields, keys), fields)
 }
 
 fn text_among(roles: &[Candidate], fields: &[Field<'_>]) -> Option<usize> {
@@ -393,7 +392,7 @@ pub(super) fn stated_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
 
 /// The level that fields name by a word, or else by a number or a letter.
 pub(super) fn named_level<'t>(fields: &[Field<'t>]) -> Option<Level<'t>> {
-    let mut keys = candidates(fields, SourceKeys::default());
+    let mut keys = candidates(fields, SourceKeys::default()).into_owned();
     keys.retain(|it| it.key.role == Role::Level && it.key.evidence == Evidence::Stated);
     keys.iter().filter_map(|it| level_of(fields, it.at)).min_by_key(|level| level.text.is_empty())
 }
@@ -414,12 +413,20 @@ pub(super) fn time_of(
     times: &TimestampParser<'_>,
 ) -> Option<UnixNanos> {
     let Field { key, value, .. } = &fields[at];
-    let beside = |name: &str| fields.iter().position(|field| field.key.eq_ignore_ascii_case(name));
-    let parent = key.rfind('.').map_or("", |dot| &key[..=dot]);
+    let beside = |start: &str, end: &str| {
+        fields.iter().position(|field| {
+            field.key.len() == start.len() + end.len() && {
+                let (own_start, own_end) = field.key.as_bytes().split_at(start.len());
+                own_start.eq_ignore_ascii_case(start.as_bytes())
+                    && own_end.eq_ignore_ascii_case(end.as_bytes())
+            }
+        })
+    };
     if let FieldValue::Int(seconds) = value {
+        let parent = key.rfind('.').map_or("", |dot| &key[..=dot]);
         let nanos = ["nanoOfSecond", "nanos", "nanoseconds", "timestampNanos"]
             .into_iter()
-            .find_map(|name| beside(&format!("{parent}{name}")));
+            .find_map(|name| beside(parent, name));
         if let Some(FieldValue::Int(nanos @ 0..1_000_000_000)) = nanos.map(|at| &fields[at].value) {
             return Some(UnixNanos(
                 u64::try_from(*seconds).ok()?.checked_mul(1_000_000_000)? + *nanos as u64,
@@ -429,7 +436,7 @@ pub(super) fn time_of(
     // `time` and `date`, `time-local` and `date-local`
     if let (Some(rest), Some(text)) =
         (key.get(4..).filter(|_| key[..4].eq_ignore_ascii_case("time")), value.as_str())
-        && let Some(date) = beside(&(Cow::from("date") + rest))
+        && let Some(date) = beside("date", rest)
         && let Some(date) = fields[date].value.as_str()
         && let Some(time) = times.of_text(&format!("{date} {text}"))
     {

@@ -15,10 +15,11 @@ use super::input::{Framing, Input, Inputs};
 use super::join::{self, RepeatedHead, Stage, Tail};
 use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
 use super::opening::{BARE_SOURCE, Opened};
-use super::piece::{Content, Line, Lines, Piece};
+use super::piece::{Content, Line, Lines, Piece, ReadFields};
 use super::reader::LineReader;
 use super::records::Record;
 use super::settled::{SourceForm, Token};
+use super::shapes::ShapeTree;
 use super::splitter::Splitter;
 use super::text::{Parsed, TextReader};
 use super::votes::Votes;
@@ -42,6 +43,8 @@ pub(super) fn read(
 ) -> Result<(), DecodeError> {
     let times = request.times.clone().with_lines(&input.text);
     let formats = request.formats.clone();
+    let service = input.messages[0].entry.service.as_deref().or(request.default_service);
+    let shapes = request.decoder.shapes.of_service(service);
     let mut reader = InputReader {
         request,
         input,
@@ -58,7 +61,7 @@ pub(super) fn read(
     if reader.request.options.is_raw {
         reader.read_raw()?;
     } else {
-        reader.read()?;
+        reader.read(&shapes)?;
     }
     let InputReader { request, waiting, carried, .. } = reader;
     for record in waiting {
@@ -137,7 +140,7 @@ impl<'t> InputReader<'_, '_, 't> {
         Ok(())
     }
 
-    fn read(&mut self) -> Result<(), DecodeError> {
+    fn read(&mut self, shapes: &'t ShapeTree) -> Result<(), DecodeError> {
         let input = self.input;
         let format = self.format_of(input.messages[0].entry.service.as_deref());
         let is_late =
@@ -146,7 +149,7 @@ impl<'t> InputReader<'_, '_, 't> {
             self.times.note_end(last);
         }
 
-        let mut splitter = Splitter::new(input, self.times, format, is_late);
+        let mut splitter = Splitter::new(input, self.times, format, shapes, is_late);
         splitter.splits_lists = input.framing == Framing::Body || !self.times.is_of_earlier_version;
         splitter.finds_tables = self.request.review.as_ref().is_none_or(|it| it.plan.finds_tables);
 
@@ -179,7 +182,7 @@ impl<'t> InputReader<'_, '_, 't> {
         self.review_envelope(&around);
         match content {
             Content::Text(text) => self.line(around, text),
-            Content::Fields(fields, form) => self.fields(around, fields, form),
+            Content::Fields(read) => self.fields(around, read),
             Content::Refused(reason) => {
                 self.count_row()?;
                 // The lines below it are not those of the record above it.
@@ -217,8 +220,8 @@ impl<'t> InputReader<'_, '_, 't> {
             let source = &mut self.sources[at];
             let text = match &piece.content {
                 Content::Text(text) => text,
-                Content::Fields(fields, _) => {
-                    source.form.keys.add(fields);
+                Content::Fields(read) => {
+                    source.form.keys.add(&read.fields);
                     continue;
                 }
                 _ => continue,
@@ -322,12 +325,8 @@ impl<'t> InputReader<'_, '_, 't> {
     }
 
     /// Reads an object or a row.
-    fn fields(
-        &mut self,
-        around: Around<'t>,
-        fields: Vec<Field<'t>>,
-        form: &'static str,
-    ) -> Result<(), DecodeError> {
+    fn fields(&mut self, around: Around<'t>, read: ReadFields<'t>) -> Result<(), DecodeError> {
+        let ReadFields { fields, form, shape } = read;
         let format = self.format_of_fields(&around.entry, &fields);
         if self.is_dumped(&around, &fields, format) && self.takes_object(&around, format) {
             return self.join_object(around);
@@ -342,13 +341,14 @@ impl<'t> InputReader<'_, '_, 't> {
 
         // The line within the object of a shipper is read later, with the others of its source.
         let carrier = Carrier::of(&fields).filter(|_| self.depth < CARRIERS_MAX);
-        let key = carrier.and_then(|it| self.key_of_carried(it, &fields, opened.source, format));
+        let carried =
+            carrier.and_then(|it| self.carried_line(it, (&fields, shape), opened.source, format));
         let mut record = Record::new(entry, lines, self.input);
         record.is_object = true;
         record.member = member;
-        if let Some((carrier, key)) = carrier.zip(key) {
+        if let Some(carried) = carried {
             self.close(source);
-            return self.carry(record, carrier, key, fields);
+            return self.carry(record, carried, fields);
         }
 
         self.count(opened.name, form)?;
@@ -359,7 +359,7 @@ impl<'t> InputReader<'_, '_, 't> {
         let times = self.times;
         let entry = &mut record.entry;
         let stamp = entry.stamp();
-        times.within(stamp, || self.texts(source, format).take_object(fields, entry));
+        times.within(stamp, || self.texts(source, format).take_object(fields, shape, entry));
         self.finish_entry(source, entry, stamp, opened.inner > 0);
         let is_routine = entry.level.as_ref().is_some_and(|level| level.severity < Severity::WARN)
             && entry.grounds.level == Evidence::Stated;

@@ -7,6 +7,7 @@
 //!    the message; or the message at its end.
 //! 4. The order of the lists in [`keys`](super::keys).
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::evidence::Evidence;
@@ -72,6 +73,8 @@ impl KeyVotes {
 pub(super) struct SourceKeys<'k> {
     pub(super) votes: Option<&'k KeyVotes>,
     pub(super) named: Option<&'k FormatKeys>,
+    /// The [`listed_candidates`] of the line, if its shape has them.
+    pub(super) listed: Option<&'k [Candidate]>,
     /// Whether version 0.1.0 has accepted the request. Only its lists chose the keys, unless a line
     /// began like those of Go's slog.
     pub(super) is_of_earlier_version: bool,
@@ -88,15 +91,38 @@ pub(super) struct Candidate {
 }
 
 /// The fields that say something, by role, and the best of a role first.
-pub(super) fn candidates(fields: &[Field<'_>], keys: SourceKeys<'_>) -> Vec<Candidate> {
+pub(super) fn candidates<'k>(fields: &[Field<'_>], keys: SourceKeys<'k>) -> Cow<'k, [Candidate]> {
+    let mut all =
+        keys.listed.map_or_else(|| listed_candidates(fields, keys.named).into(), Cow::from);
+    let is_contest = |pair: &[Candidate]| {
+        pair[0].key.role == pair[1].key.role && pair[0].key.role != Role::Service
+    };
+    let begins_like_slog = || fields.iter().map(|it| &*it.key).take(2).eq(["time", "level"]);
+    if all.windows(2).any(is_contest) && (!keys.is_of_earlier_version || begins_like_slog()) {
+        let all = all.to_mut();
+        let can_win = |it: &Candidate| can_be_loggers(it.key, &fields[it.at].key);
+        for it in all.iter_mut().filter(|it| it.rank > 0 && can_win(it)) {
+            it.rank -= u8::from(keys.votes.is_some_and(|votes| votes.has_settled(it.key)));
+        }
+        let own = places_of_logger(fields);
+        all.sort_by_key(|it| (it.key.role, it.rank, !(can_win(it) && own.contains(&Some(it.at)))));
+    }
+    all
+}
+
+/// The same in the order of the lists. It depends only on the keys of the fields.
+pub(super) fn listed_candidates(
+    fields: &[Field<'_>],
+    named: Option<&FormatKeys>,
+) -> Vec<Candidate> {
     let has = |key: &str| fields.iter().any(|field| field.key.eq_ignore_ascii_case(key));
     let candidate = |(at, field): (usize, &Field<'_>)| {
-        let named = keys.named.and_then(|named| named_role(named, &field.key));
+        let named = named.and_then(|named| named_role(named, &field.key));
         let key = named.or_else(|| role_of(&field.key))?;
         Some(Candidate { key, at, rank: if named.is_some() { 0 } else { 2 } })
     };
     let mut all = Vec::from_iter(fields.iter().enumerate().filter_map(candidate));
-    let names_service = keys.named.is_some_and(|named| named.service.is_some());
+    let names_service = named.is_some_and(|named| named.service.is_some());
     all.retain(|Candidate { key, at, rank }| {
         let is_of_peer = |(own, beside): &(&str, &str)| fields[*at].key == *own && has(beside);
         *rank == 0
@@ -110,18 +136,6 @@ pub(super) fn candidates(fields: &[Field<'_>], keys: SourceKeys<'_>) -> Vec<Cand
     }
     // Of a repeated key the last counts.
     all.sort_unstable_by_key(|it| (it.key.role, it.rank, it.key.order, Reverse(it.at)));
-    let is_contest = |pair: &[Candidate]| {
-        pair[0].key.role == pair[1].key.role && pair[0].key.role != Role::Service
-    };
-    let begins_like_slog = || fields.iter().map(|it| &*it.key).take(2).eq(["time", "level"]);
-    if all.windows(2).any(is_contest) && (!keys.is_of_earlier_version || begins_like_slog()) {
-        let can_win = |it: &Candidate| can_be_loggers(it.key, &fields[it.at].key);
-        for it in all.iter_mut().filter(|it| it.rank > 0 && can_win(it)) {
-            it.rank -= u8::from(keys.votes.is_some_and(|votes| votes.has_settled(it.key)));
-        }
-        let own = places_of_logger(fields);
-        all.sort_by_key(|it| (it.key.role, it.rank, !(can_win(it) && own.contains(&Some(it.at)))));
-    }
     all
 }
 

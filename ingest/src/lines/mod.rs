@@ -5,8 +5,8 @@
 //! message: time, level, thread, logger. A request goes through these steps:
 //!
 //! 1. `input` gathers the lines of one origin: a body, or the `messages` of a protocol.
-//! 2. `splitter` cuts them into lines and objects, and takes their envelopes off (`opening`). The
-//!    line within a `carrier` goes into a further input.
+//! 2. `splitter` cuts them into lines and objects, and takes their envelopes off (`opening`). It
+//!    reads objects by their `shapes`. The line within a `carrier` goes into a further input.
 //! 3. `votes` and `key_choice` find the form of each source from its lines (`settled`).
 //! 4. `text` tells what each line is, and `joining` whether it is a part of the record before it.
 //! 5. `evidence` decides between the times, levels and services that the parts of a line offer.
@@ -65,6 +65,7 @@ mod sender;
 mod sent_log;
 mod service_keys;
 mod settled;
+mod shapes;
 mod span_rows;
 mod splitter;
 mod starts;
@@ -89,6 +90,7 @@ pub(crate) use options::options_of;
 pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
 pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
+pub(crate) use shapes::Shapes;
 pub(crate) use span_rows::SpanAppender;
 pub use stored_body::message_of_body;
 

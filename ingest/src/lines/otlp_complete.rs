@@ -114,7 +114,8 @@ impl LineReader<'_> {
         // The body must not hide what the attributes and the resource state, or change the origin.
         let staged = self.rows.builder.staged_attributes().staged();
         let stated = Vec::from_iter(staged.map(|(key, _, text)| Field::text(key, text)));
-        let keys: HashSet<&str> = stated.iter().map(|field| &*field.key).collect();
+        let keys: HashSet<&str, ahash::RandomState> =
+            stated.iter().map(|field| &*field.key).collect();
         fields.retain(|field| !keys.contains(&*field.key));
         let hides = self.rows.origin().sender().keys.hidden_by(stated.iter().map(|it| &*it.key));
         for field in fields.iter_mut().filter(move |field| hides(&field.key)) {

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::entry::Entry;
 use super::fields::Field;
 use super::opening::{BARE_SOURCE, Opened};
+use super::shapes::Shape;
 
 /// What may become a record, or a part of one.
 #[derive(Debug)]
@@ -27,12 +28,27 @@ impl Piece<'_> {
 #[derive(Debug)]
 pub(super) enum Content<'t> {
     Text(Cow<'t, str>),
-    /// An object or a row, and what `--dry-run` calls it. The line of a member of a list is empty.
-    Fields(Vec<Field<'t>>, &'static str),
+    /// An object or a row. The line of a member of a list is empty.
+    Fields(ReadFields<'t>),
     /// What cannot be stored, and why.
     Refused(String),
     /// A directive about the lines that follow: its name and its value.
     Remark(String, &'t str),
+}
+
+/// The fields of an object or a row.
+#[derive(Debug)]
+pub(super) struct ReadFields<'t> {
+    pub(super) fields: Vec<Field<'t>>,
+    /// What `--dry-run` calls it.
+    pub(super) form: &'static str,
+    pub(super) shape: Option<&'t Shape>,
+}
+
+impl<'t> ReadFields<'t> {
+    pub(super) fn of_json(fields: Vec<Field<'t>>, shape: Option<&'t Shape>) -> ReadFields<'t> {
+        ReadFields { fields, form: "JSON", shape }
+    }
 }
 
 /// A line by its number, counted from 1, and its place in the text of its input.

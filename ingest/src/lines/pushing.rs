@@ -76,11 +76,11 @@ impl LineReader<'_> {
         mut fields: Vec<Field<'t>>,
         whole: Option<&'t str>,
     ) -> Result<(), DecodeError> {
-        let Some(line) = carrier::take_line(&mut fields) else {
-            message.whole = whole.map(Cow::Borrowed);
+        message.whole = whole.map(Cow::Borrowed);
+        let Some((at, _)) = carrier::line_of(&fields) else {
             return self.push(message, &to_json(&fields));
         };
-        message.whole = whole.map(Cow::Borrowed);
+        let line = carrier::take_line_at(&mut fields, at);
         self.take_fields(&mut message, fields);
         self.push(message, &line)
     }

@@ -12,13 +12,14 @@ use super::carrier::Carrier;
 use super::columns::{self, Columns, Header};
 use super::entry::Entry;
 use super::envelope::{CRI, Envelope, Sign};
-use super::fields::{Field, flatten};
+use super::fields::flatten;
 use super::input::{Framing, Input};
 use super::join::{self, Tail};
-use super::json::{NO_OBJECT, Object, object};
+use super::json::{NO_OBJECT, Object};
 use super::kind::Kind;
 use super::opening::{self, BARE_SOURCE, EnvelopeVotes, HostClocks, Opened};
-use super::piece::{Content, Line, Lines, Piece};
+use super::piece::{Content, Line, Lines, Piece, ReadFields};
+use super::shapes::{ShapeReader, ShapeTree};
 use super::{document, head, journal, parts};
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::CompiledFormat;
@@ -40,6 +41,7 @@ pub(super) struct Splitter<'t> {
     times: &'t TimestampParser<'t>,
     /// The line format of the input's service.
     format: Option<&'t CompiledFormat>,
+    shapes: ShapeReader<'t>,
     /// Whether the input is a backlog.
     is_late: bool,
     /// Whether a document with a list of records is as many pieces.
@@ -71,6 +73,7 @@ impl<'t> Splitter<'t> {
         input: &'t Input<'t>,
         times: &'t TimestampParser<'t>,
         format: Option<&'t CompiledFormat>,
+        shapes: &'t ShapeTree,
         is_late: bool,
     ) -> Splitter<'t> {
         let text = &*input.text;
@@ -84,6 +87,7 @@ impl<'t> Splitter<'t> {
             text,
             times,
             format,
+            shapes: ShapeReader::new(shapes),
             is_late,
             splits_lists: true,
             finds_tables: true,
@@ -157,7 +161,7 @@ impl<'t> Splitter<'t> {
                 let (fields, length) = journal::entry(&self.text[line.start..]);
                 let end = line.start + length;
                 self.skip_to(end);
-                self.fields(Line { end, ..line }, fields, "JSON");
+                self.fields(Line { end, ..line }, ReadFields::of_json(fields, None));
                 true
             }
             _ => false,
@@ -173,17 +177,20 @@ impl<'t> Splitter<'t> {
         let is_whole = is_object || message.is_event || message.kind == Kind::Syslog;
         let may_go_on = !is_whole && !self.times.is_of_earlier_version;
         let is_configured = || !is_object && self.format.is_some_and(|format| format.matches(text));
-        let read = match text.starts_with('{') && !is_configured() {
-            true => object(if may_go_on { &self.text[start..] } else { text }, budget)?,
-            false => Object::None,
+        let (read, shape) = match text.starts_with('{') && !is_configured() {
+            true => {
+                self.shapes.object(if may_go_on { &self.text[start..] } else { text }, budget)?
+            }
+            false => (Object::None, None),
         };
         match read {
             Object::Read(fields, length)
-                if self.input.ends.binary_search(&(start + length)).is_ok() =>
+                if start + length == line.end
+                    || self.input.ends.binary_search(&(start + length)).is_ok() =>
             {
                 let end = start + length;
                 while self.feed < end && self.next_line().is_some() {}
-                self.fields(Line { end, ..line }, fields, "JSON");
+                self.fields(Line { end, ..line }, ReadFields::of_json(fields, shape));
             }
             _ if !is_object => return Ok(false),
             Object::Refused(reason, _) => self.push(line, Content::Refused(reason)),
@@ -228,8 +235,9 @@ impl<'t> Splitter<'t> {
         let start = json.as_ptr().addr() - self.text.as_ptr().addr();
         self.number += 1;
         let line = Line::at(self.number, start, start + json.len());
-        match object(json, budget)? {
-            Object::Read(fields, _) => self.fields(line, fields, "JSON"),
+        let (object, shape) = self.shapes.object(json, budget)?;
+        match object {
+            Object::Read(fields, _) => self.fields(line, ReadFields::of_json(fields, shape)),
             Object::Refused(reason, _) => self.push(line, Content::Refused(reason)),
             Object::None => {
                 let reason = "it is not a JSON object: send {\"message\": ...}".to_owned();
@@ -261,8 +269,10 @@ impl<'t> Splitter<'t> {
         is_rest: bool,
         budget: &mut DecodeBudget,
     ) -> Result<bool, DecodeError> {
-        let start = line.start + self.text[line.start..].find('{').unwrap_or(0);
-        let (read, end) = match object(&self.text[start..], budget)? {
+        let start =
+            line.start + self.text[line.start..].bytes().position(|byte| byte == b'{').unwrap_or(0);
+        let (object, shape) = self.shapes.object(&self.text[start..], budget)?;
+        let (read, end) = match object {
             Object::Read(fields, length) => (Ok(fields), start + length),
             Object::Refused(reason, length) => (Err(reason), start + length),
             Object::None => return Ok(false),
@@ -275,7 +285,7 @@ impl<'t> Splitter<'t> {
         self.skip_to(self.text.len() - rest.len());
         let line = Line::at(line.number, start, end);
         match read {
-            Ok(fields) => self.fields(line, fields, "JSON"),
+            Ok(fields) => self.fields(line, ReadFields::of_json(fields, shape)),
             Err(reason) => self.push(line, Content::Refused(reason)),
         }
         Ok(true)
@@ -304,16 +314,21 @@ impl<'t> Splitter<'t> {
     }
 
     /// Adds a record of fields, or the records of a document that holds a list of them.
-    fn fields(&mut self, line: Line, mut fields: Vec<Field<'t>>, form: &'static str) {
+    fn fields(&mut self, line: Line, read: ReadFields<'t>) {
         // What a client reads again as it sent it is one record.
         let is_kept = matches!(self.input.message(line.number).kind, Kind::Entry | Kind::Body);
-        let Some(at) = document::list_in(&fields).filter(|_| self.splits_lists && !is_kept) else {
-            return self.push(line, Content::Fields(fields, form));
+        let may_have_list = self.splits_lists && !is_kept && read.shape.is_none();
+        let Some(at) = may_have_list.then(|| document::list_in(&read.fields)).flatten() else {
+            return self.push(line, Content::Fields(read));
         };
+        let ReadFields { mut fields, form, .. } = read;
         for record in document::records_of(fields.remove(at)) {
             let mut entries = fields.clone();
             record.into_iter().for_each(|(key, value)| flatten(key, value, &mut entries));
-            self.fields(Line { end: line.start, ..line }, entries, form);
+            self.fields(
+                Line { end: line.start, ..line },
+                ReadFields { fields: entries, form, shape: None },
+            );
         }
     }
 
@@ -417,9 +432,9 @@ impl<'t> Splitter<'t> {
                     && text.starts_with('{')
                     && !self.format.is_some_and(|format| format.matches(text)) =>
             {
-                match object(text, budget)? {
-                    Object::Read(fields, end) if text[end..].trim().is_empty() => {
-                        Content::Fields(fields, "JSON")
+                match self.shapes.object(text, budget)? {
+                    (Object::Read(fields, end), shape) if text[end..].trim().is_empty() => {
+                        Content::Fields(ReadFields::of_json(fields, shape))
                     }
                     _ => Content::Text(Cow::Borrowed(text)),
                 }
@@ -461,7 +476,9 @@ impl<'t> Splitter<'t> {
         let row = &self.text[line.start..line.end];
         self.columns = self.columns.take().or_else(|| columns::without_header(row));
         match self.columns.as_ref().and_then(|columns| columns.row(row)) {
-            Some(fields) => self.fields(line, fields, "columns with a header"),
+            Some(fields) => {
+                self.fields(line, ReadFields { fields, form: "columns with a header", shape: None })
+            }
             None => {
                 (self.at, self.number, self.feed) = before;
                 return false;

@@ -11,6 +11,7 @@ use super::head::{self, Head};
 use super::json::{Object, object};
 use super::key_choice::SourceKeys;
 use super::settled::SourceForm;
+use super::shapes::Shape;
 use super::{forms, join, pairs};
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::CompiledFormat;
@@ -94,7 +95,8 @@ impl TextReader<'_> {
         // `ERROR:shop:code=51` is Python's head before a message.
         let is_key =
             |key: &str| key.split_once(':').is_none_or(|(word, _)| Level::of_word(word).is_none());
-        let first_word = text.split([' ', '\n']).next().unwrap_or_default();
+        let first_word =
+            &text[..memchr::memchr2(b' ', b'\n', text.as_bytes()).unwrap_or(text.len())];
         let has_pairs = first_word.split_once('=').is_some_and(|(key, _)| is_key(key));
         let read_head = || head::read(text, &self.form.head, self.times);
         let head = match (self.form.head.is_complete() && !has_pairs).then(read_head) {
@@ -138,7 +140,7 @@ impl TextReader<'_> {
                 entry.take_message(rest, head, self.form, self.times, self.budget)?;
             }
             Parsed::Configured(inner) => entry.absorb(inner, Evidence::Stated),
-            Parsed::Object(fields) => self.take_object(fields, entry),
+            Parsed::Object(fields) => self.take_object(fields, None, entry),
             Parsed::Access(inner, _) => {
                 // Its time may be the start of a request that took long.
                 if let Some(time) = inner.time {
@@ -147,7 +149,7 @@ impl TextReader<'_> {
                 entry.absorb(inner, Evidence::Form);
             }
             Parsed::Pairs(fields) => {
-                self.take_fields(fields, entry);
+                self.take_fields(fields, None, entry);
                 if entry.body.is_none() {
                     entry.set_text(text);
                 }
@@ -166,8 +168,13 @@ impl TextReader<'_> {
     }
 
     /// Offers what an object or a row says to the entry of its envelopes.
-    pub(super) fn take_object<'t>(&self, fields: Vec<Field<'t>>, entry: &mut Entry<'t>) {
-        self.take_fields(fields, entry);
+    pub(super) fn take_object<'t>(
+        &self,
+        fields: Vec<Field<'t>>,
+        shape: Option<&Shape>,
+        entry: &mut Entry<'t>,
+    ) {
+        self.take_fields(fields, shape, entry);
         // What an application says of itself is its own text, but for the level before it.
         let lacks_level = entry.level.is_none() || entry.grounds.level == Evidence::Default;
         let text = entry
@@ -178,16 +185,24 @@ impl TextReader<'_> {
         }
     }
 
-    fn take_fields<'t>(&self, fields: Vec<Field<'t>>, entry: &mut Entry<'t>) {
+    fn take_fields<'t>(
+        &self,
+        fields: Vec<Field<'t>>,
+        shape: Option<&Shape>,
+        entry: &mut Entry<'t>,
+    ) {
         if let Some(time) = self.format.and_then(|format| format.time_in(&fields, self.times)) {
             entry.offer_time(time, Evidence::Stated);
         }
         // `service=db action=restart` is a message, and takes no line from its envelope's service.
-        let is_message = entry.service.is_some() && !entry::is_record(&fields);
+        let is_record = || shape.map_or_else(|| entry::is_record(&fields), |it| it.is_record);
+        let is_message = entry.service.is_some() && !is_record();
         let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
         let named = self.format.map(|format| &format.keys);
+        let listed = shape.map(|shape| &*shape.candidates).filter(|_| named.is_none());
         let is_of_earlier_version = self.times.is_of_earlier_version;
-        let keys = SourceKeys { votes: Some(&self.form.keys), named, is_of_earlier_version };
+        let keys =
+            SourceKeys { votes: Some(&self.form.keys), named, listed, is_of_earlier_version };
         entry.take_fields(fields, Weight { service, keys, ..Weight::WITHIN }, self.times);
     }
 }

@@ -235,7 +235,9 @@ impl<'t> TimestampParser<'t> {
             return Some(self.in_order(written, time));
         }
         let time = match (self.envelope.get(), written.lacks_year()) {
-            (Some(envelope), true) => UnixNanos(time.0 - partial::zone_ahead_ns(time, envelope)),
+            (Some(envelope), true) => {
+                UnixNanos(time.0.saturating_sub(partial::zone_ahead_ns(time, envelope)))
+            }
             _ => time,
         };
         self.seen.assumed.set(Some(time));
@@ -473,8 +475,10 @@ fn offset_of(name: &str) -> Option<Offset> {
 /// The time of a number since the epoch in seconds, milli-, micro- or nanoseconds, told apart by
 /// its size: the borders lie in the year 5138 for the smaller unit and in 1973 for the larger one.
 pub(crate) fn of_number(decimal: &str) -> Option<UnixNanos> {
-    if let Ok(number) = decimal.parse::<f64>()
-        && decimal.contains(['e', 'E'])
+    // Most texts are dates, and no number has a colon.
+    memchr::memchr(b':', decimal.as_bytes()).is_none().then_some(())?;
+    if decimal.contains(['e', 'E'])
+        && let Ok(number) = decimal.parse::<f64>()
         && number.is_finite()
     {
         // Display writes a double without an exponent, and as short as reads back the same.

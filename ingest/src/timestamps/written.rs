@@ -3,7 +3,7 @@
 
 use needle_storage::model::UnixNanos;
 
-use super::clock::{with_clock, with_clock_of_java};
+use super::clock::{Clock, fraction, with_clock, with_clock_of_java};
 use super::localized;
 use super::parts::{Written, WrittenDate, date_of, month_day, with_year_behind};
 use super::scan::Scan;
@@ -12,6 +12,9 @@ use crate::timestamps::of_number;
 /// Reads the time that `text` begins with.
 pub(super) fn written(text: &str) -> Option<Written> {
     let mut scan = Scan { bytes: text.as_bytes(), at: 0 };
+    if let Some(written) = rfc_3339(text.as_bytes()) {
+        return Some(written);
+    }
     let common = match scan.peek()? {
         b'0'..=b'9' => digits_first(&mut scan),
         b'A'..=b'Z' => letters_first(&mut scan),
@@ -20,6 +23,28 @@ pub(super) fn written(text: &str) -> Option<Written> {
         _ => return None,
     };
     common.or_else(|| localized::written(text))
+}
+
+/// Reads `2018-06-27T06:39:57.993`, also with a blank, in less time than [`digits_first`]. Most lines
+/// have this form.
+#[inline]
+fn rfc_3339(bytes: &[u8]) -> Option<Written> {
+    const FORM: &[u8; 19] = b"0000-00-00T00:00:00";
+    let start: &[u8; FORM.len()] = bytes.first_chunk()?;
+    let fits = |(byte, form): (&u8, &u8)| match form {
+        b'0' => byte.is_ascii_digit(),
+        b'T' => matches!(byte, b'T' | b' '),
+        _ => byte == form,
+    };
+    start.iter().zip(FORM).all(fits).then_some(())?;
+
+    let two = |at: usize| (start[at] - b'0') * 10 + (start[at + 1] - b'0');
+    let date = date_of(i32::from(two(0)) * 100 + i32::from(two(2)), two(5), two(8))?;
+    let mut scan = Scan { bytes, at: FORM.len() };
+    let nanos = fraction(&mut scan, true);
+    let clock =
+        Clock { hour: two(11), minute: two(14), second: two(17), nanos, is_afternoon: None };
+    clock.on(date, &mut scan)
 }
 
 fn digits_first(scan: &mut Scan<'_>) -> Option<Written> {
