@@ -16,6 +16,7 @@ use super::rows::RawLog;
 use super::sender::keep_stated_names;
 use super::service_keys::UNKNOWN_SERVICE;
 use super::settled::SourceForm;
+use super::shapes::ShapeTree;
 use super::text::{Parsed, TextReader};
 
 impl LineReader<'_> {
@@ -35,7 +36,10 @@ impl LineReader<'_> {
         let has_fields =
             kind == ValueKind::Map || kind == ValueKind::String && (is_line || is_object);
         let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
-        let read = if has_fields { self.read_body(kind, text.trim_end(), is_line) } else { None };
+        let shapes =
+            has_fields.then(|| self.decoder.shapes.of_service(Some(self.rows.builder.service())));
+        let read =
+            shapes.as_ref().and_then(|it| self.read_body(kind, text.trim_end(), is_line, it));
         let mut entry = read.unwrap_or_default();
         if has_fields {
             self.stage_fields(&mut entry);
@@ -68,6 +72,7 @@ impl LineReader<'_> {
         kind: ValueKind,
         body: &'t str,
         is_line: bool,
+        shapes: &'t ShapeTree,
     ) -> Option<Entry<'t>> {
         let service = self.rows.builder.service();
         let mut entry = Entry::default();
@@ -83,11 +88,11 @@ impl LineReader<'_> {
             last_access: &mut 0,
         };
         let parsed = match kind {
-            ValueKind::Map => Parsed::Object(fields_of_map(body)),
-            _ => reader.parse(body).ok()?,
+            ValueKind::Map => Parsed::Object(fields_of_map(body), None),
+            _ => reader.parse_by_shape(body, shapes).ok()?,
         };
         let carrier = match &parsed {
-            Parsed::Object(fields) => Carrier::of(fields),
+            Parsed::Object(fields, _) => Carrier::of(fields),
             _ if is_line => None,
             _ => return None,
         };

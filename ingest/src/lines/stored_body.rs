@@ -84,7 +84,7 @@ impl TextReader<'_> {
         let with_break = |inner: &str, is_part: bool| {
             [inner.trim_end_matches(['\r', '\n']), if is_part { "" } else { "\n" }].concat()
         };
-        let Parsed::Object(fields) = parsed else {
+        let Parsed::Object(fields, _) = parsed else {
             let envelope = envelope::open_if(line, self.times, |it| it.sign > Sign::Possible)?;
             return Some(with_break(&line[envelope.inner..], envelope.is_part));
         };
@@ -102,7 +102,7 @@ impl TextReader<'_> {
 /// Whether a text has more than a message could have by chance.
 fn is_line_of_logger(line: &str, parsed: &Parsed<'_>) -> bool {
     match parsed {
-        Parsed::Configured(_) | Parsed::Object(_) | Parsed::Access(..) => true,
+        Parsed::Configured(_) | Parsed::Object(..) | Parsed::Access(..) => true,
         Parsed::Pairs(fields) => stated_level(fields).is_some() || stated_time(fields).is_some(),
         Parsed::Message(head) => {
             is_head_of_logger(line, head)

@@ -11,7 +11,7 @@ use super::head::{self, Head};
 use super::json::{Object, object};
 use super::key_choice::SourceKeys;
 use super::settled::SourceForm;
-use super::shapes::Shape;
+use super::shapes::{Shape, ShapeReader, ShapeTree};
 use super::{forms, join, pairs};
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::CompiledFormat;
@@ -22,7 +22,7 @@ use crate::timestamps::TimestampParser;
 pub(super) enum Parsed<'t> {
     /// A line in the format that the settings give its service.
     Configured(Entry<'t>),
-    Object(Vec<Field<'t>>),
+    Object(Vec<Field<'t>>, Option<&'t Shape>),
     /// A line in one of `forms.txt`, and the name of that form.
     Access(Entry<'t>, &'static str),
     Pairs(Vec<Field<'t>>),
@@ -34,7 +34,7 @@ impl Parsed<'_> {
     /// Whether the text has the marks of a record, so that it is no part of another.
     pub(super) fn is_record(&self) -> bool {
         match self {
-            Parsed::Configured(_) | Parsed::Object(_) | Parsed::Access(..) => true,
+            Parsed::Configured(_) | Parsed::Object(..) | Parsed::Access(..) => true,
             Parsed::Pairs(fields) => entry::is_record(fields),
             Parsed::Message(head) => head.time.is_some(),
         }
@@ -44,7 +44,7 @@ impl Parsed<'_> {
     pub(super) fn name(&self) -> &'static str {
         match self {
             Parsed::Configured(_) => "line format of the settings",
-            Parsed::Object(_) => "JSON",
+            Parsed::Object(..) => "JSON",
             Parsed::Access(_, name) => name,
             Parsed::Pairs(_) => "key=value pairs",
             Parsed::Message(head) => match (head.time.is_some(), head.level.is_some()) {
@@ -90,7 +90,7 @@ impl TextReader<'_> {
             && let Object::Read(fields, end) = object(text, self.budget)?
             && text[end..].trim().is_empty()
         {
-            return Ok(Parsed::Object(fields));
+            return Ok(Parsed::Object(fields, None));
         }
         // `ERROR:shop:code=51` is Python's head before a message.
         let is_key =
@@ -124,6 +124,23 @@ impl TextReader<'_> {
         Ok(fields.map_or_else(|| Parsed::Message(head.unwrap_or_else(read_head)), Parsed::Pairs))
     }
 
+    /// The same for a text that may be an object of a known shape.
+    pub(super) fn parse_by_shape<'t>(
+        &mut self,
+        text: &'t str,
+        shapes: &'t ShapeTree,
+    ) -> Result<Parsed<'t>, DecodeError> {
+        if self.format.is_none()
+            && text.starts_with('{')
+            && let (Object::Read(fields, end), shape) =
+                ShapeReader::new(shapes).object(text, self.budget)?
+            && end == text.len()
+        {
+            return Ok(Parsed::Object(fields, shape));
+        }
+        self.parse(text)
+    }
+
     /// Offers what a text says to the entry of its envelopes.
     pub(super) fn take<'t>(
         &mut self,
@@ -140,7 +157,7 @@ impl TextReader<'_> {
                 entry.take_message(rest, head, self.form, self.times, self.budget)?;
             }
             Parsed::Configured(inner) => entry.absorb(inner, Evidence::Stated),
-            Parsed::Object(fields) => self.take_object(fields, None, entry),
+            Parsed::Object(fields, shape) => self.take_object(fields, shape, entry),
             Parsed::Access(inner, _) => {
                 // Its time may be the start of a request that took long.
                 if let Some(time) = inner.time {

@@ -265,6 +265,14 @@ fn an_envelope_shows_the_zone_of_a_local_time() {
 }
 
 #[test]
+fn an_envelope_at_the_start_of_1970_gives_no_earlier_time() {
+    for text in ["Jan  1 00:07:00 x", "Jan  1 05:20:00 x"] {
+        let (times, _) = read_within(None, &[("1970-01-01T00:00:01Z", text)]);
+        assert!(times[0].starts_with("1970-01-01T00:"), "{text}: {times:?}");
+    }
+}
+
+#[test]
 fn a_line_that_was_shipped_late_is_not_of_another_zone() {
     let envelope = "2026-11-01T10:00:00Z";
     for (text, time) in [

@@ -194,6 +194,14 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn a_shard_with_more_than_its_share_of_the_memory_is_not_built_again() {
+        assert_eq!(too_large(&[12; 8], 96), None);
+        assert_eq!(too_large(&[1, 13, 1], 96), Some(1));
+        assert_eq!(too_large(&[11, 11, 11, 11, 12, 11, 11, 11, 11], 96), Some(4));
+        assert_eq!(too_large(&[200], 96), None, "a deletion rewrites it alone");
+    }
+
+    #[test]
     fn a_bound_of_one_row_merges_nothing() {
         let shards: Vec<ShardMeta> = [1, 1, 90, 90, 5].map(shard).into();
         let shards: Vec<&ShardMeta> = shards.iter().collect();
