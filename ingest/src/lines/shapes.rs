@@ -1,6 +1,6 @@
 //! Reads a JSON line by its shape, so that the work for its keys is done once.
 //!
-//! A logger writes a few sequences of keys. The *shape* of a line is all its text except the values.
+//! A logger writes a few sequences of keys. The *shape* of a line is its text without the values.
 //! The shapes of a service form a tree, in which each *step* is the text between two values:
 //!
 //! ```text
@@ -131,8 +131,8 @@ impl<'t> ShapeReader<'t> {
 }
 
 impl ShapeTree {
-    /// Adds the fields of the object that a text begins with. Returns its shape, and the text behind
-    /// it; none if the parser has to read it.
+    /// Adds the fields of the object that a text begins with. Returns its shape, and the text
+    /// behind it; none if the parser has to read it.
     fn read<'t>(
         &'t self,
         mut rest: &'t str,

@@ -25,8 +25,8 @@ pub(super) fn written(text: &str) -> Option<Written> {
     common.or_else(|| localized::written(text))
 }
 
-/// Reads `2018-06-27T06:39:57.993`, also with a blank, in less time than [`digits_first`]. Most lines
-/// have this form.
+/// Reads `2018-06-27T06:39:57.993`, also with a blank, in less time than [`digits_first`]. Most
+/// lines have this form.
 #[inline]
 fn rfc_3339(bytes: &[u8]) -> Option<Written> {
     const FORM: &[u8; 19] = b"0000-00-00T00:00:00";

@@ -298,7 +298,7 @@ mod tests {
         #[test]
         fn each_row_has_the_last_value_of_each_of_its_keys(
             rows in prop::collection::vec(
-                (prop::collection::vec(("a{0,2}", prop::option::of(0..9_i64)), 0..4), any::<bool>()),
+                (prop::collection::vec(("a{0,2}", any::<Option<i64>>()), 0..4), any::<bool>()),
                 1..20,
             ),
         ) {

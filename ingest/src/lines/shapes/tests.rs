@@ -118,7 +118,7 @@ proptest! {
     }
 
     #[test]
-    fn the_records_are_the_same_with_and_without_shapes(lines in any_lines(), way in 0..WAYS.len()) {
+    fn shapes_change_no_record(lines in any_lines(), way in 0..WAYS.len()) {
         let pushed = WAYS[way].request(&sent(lines.iter().map(|line| (1, &**line))));
         for request in [request(lines.join("\n").as_bytes()), pushed] {
             let read = |decoder: &Decoder| {

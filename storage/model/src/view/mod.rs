@@ -256,8 +256,8 @@ impl<'a> RecordsView<'a> {
         })
     }
 
-    /// Whether two rows have the same keys of attributes in the same order, by one comparison. False
-    /// if attributes have separate columns.
+    /// Whether two rows have the same keys of attributes in the same order, by one comparison.
+    /// False if attributes have separate columns.
     #[inline]
     pub(crate) fn has_same_keys(&self, row: usize, other_row: usize) -> bool {
         let ViewColumns { attributes, attribute_columns, request_id_key, .. } = &self.columns;

@@ -91,7 +91,7 @@ fn for_ascii(expression: &Hir) -> Hir {
     }
 }
 
-/// The longest part that each match has, and that matches none of some bytes. None if that is empty.
+/// The longest part that each match has, and that matches none of some bytes. None if it is empty.
 fn longest_without(expression: &Hir, bytes: &[u8]) -> Option<Hir> {
     if !may_have(expression, bytes) {
         return Some(expression.clone()).filter(|all| shortest_match(all) > 0);

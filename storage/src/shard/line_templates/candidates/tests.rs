@@ -12,7 +12,8 @@ use crate::shard::{Projection, ShardReader};
 /// Values as loggers write them.
 #[rustfmt::skip]
 const VALUES: [&str; 20] = [
-    "12", "-7", "1.5", "1.50", "1e21", "true", "null", "[1, 2]", "[1,2]", r#"["ab"]"#, "{}", r#""ab""#,
+    "12", "-7", "1.5", "1.50", "1e21", "true", "null", "[1, 2]", "[1,2]", r#"["ab"]"#, "{}",
+    r#""ab""#,
     r#""Ab 12""#, r#""a\nb""#, r#""a\"b""#, r#""a\/b""#, r#""\u003cb""#, r#""\u00e4b""#, r#""äb""#,
     r#""b:1""#,
 ];
@@ -20,8 +21,8 @@ const VALUES: [&str; 20] = [
 /// The parts of the expressions that are searched.
 #[rustfmt::skip]
 const PARTS: [&str; 26] = [
-    "a", "b", "n", "u00", "1", "2", "50", r"\d", r"\d+", r"\w{2}", "[a-c]", ".", ".*", ":", ",", " ",
-    "\"", r"\\", "/", r"\b", "^", "$", "|", r"\}", "e", "(?i)ä",
+    "a", "b", "n", "u00", "1", "2", "50", r"\d", r"\d+", r"\w{2}", "[a-c]", ".", ".*", ":", ",",
+    " ", "\"", r"\\", "/", r"\b", "^", "$", "|", r"\}", "e", "(?i)ä",
 ];
 
 /// Logs with a time, a message, and two members.
