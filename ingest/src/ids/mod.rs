@@ -226,6 +226,12 @@ impl IdFinder {
         None
     }
 
+    /// False for most keys: no key of an id or a message ends with their last letter or digit.
+    fn may_use(&self, key: &str) -> bool {
+        let end = key.bytes().next_back().filter(u8::is_ascii_alphanumeric);
+        end.is_none_or(|end| self.ends[usize::from(end.to_ascii_lowercase())])
+    }
+
     fn use_of(&self, key: &str) -> KeyUse {
         match self.kind_of(key) {
             Some(kind) => KeyUse::Id(kind),
@@ -264,9 +270,7 @@ impl IdFinder {
                 continue;
             }
 
-            // Most keys end in a letter or digit with which no key of an id or a message ends.
-            let end = key.bytes().next_back().filter(u8::is_ascii_alphanumeric);
-            if end.is_some_and(|end| !self.ends[usize::from(end.to_ascii_lowercase())]) {
+            if !self.may_use(key) {
                 continue;
             }
             let key_use = match known.get(key) {
@@ -351,7 +355,7 @@ impl<'de> Visitor<'de> for TopLevelKeys<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<(), A::Error> {
         while let Some(key) = access.next_key::<std::borrow::Cow<'de, str>>()? {
             // Collectors put the line that they read into a member of the body.
-            if self.finder.kind_of(&key).is_some() || is_message(&key) {
+            if self.finder.may_use(&key) && self.finder.use_of(&key) != KeyUse::None {
                 let value: Value = access.next_value()?;
                 self.finder.attribute(
                     IdSource::Body,
