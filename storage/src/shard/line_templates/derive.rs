@@ -167,6 +167,14 @@ impl LineSearch<'_, '_> {
             let (gap, line) = (self.gap(number), self.line);
             let text = self.fields.text(reference, self.row);
             let place = (!text.is_empty() && text.len() <= gap.len()).then(|| {
+                // A long message mostly ends its line, and its searcher is slow to build.
+                let at_end = gap.end - text.len()..gap.end;
+                if 3 * text.len() > gap.len()
+                    && line[at_end.clone()] == *text
+                    && fits(line, &at_end)
+                {
+                    return Some(at_end);
+                }
                 let starts = memmem::find_iter(&line[gap.clone()], text).map(|at| gap.start + at);
                 starts.map(|start| start..start + text.len()).find(|bytes| fits(line, bytes))
             });

@@ -41,6 +41,10 @@ use object::{LITERALS_COLUMN, ObjectTemplate, ObjectTemplates};
 use template::Template;
 pub(crate) use value_pattern::ValuePattern;
 
+/// The lines of so many rows show how much room those of a batch need.
+const SAMPLED_ROWS: usize = 64;
+const RESERVED_BYTES_MAX: usize = 8 << 20;
+
 /// The column of templates that stands in the place of the original lines.
 pub(super) const TEMPLATE_COLUMN: &str = "line_template";
 /// The column of templates that stands in the place of the application's lines.
@@ -286,6 +290,10 @@ fn join_column(
     let (mut bytes, mut ends) = (Vec::new(), Vec::with_capacity(batch.num_rows() + 1));
     ends.push(0);
     for row in 0..batch.num_rows() {
+        // A buffer that grows step by step is copied again and again.
+        if row == SAMPLED_ROWS {
+            bytes.reserve((bytes.len() / row * batch.num_rows()).min(RESERVED_BYTES_MAX));
+        }
         if let Some(code) = stored.code(row) {
             let template = match &mut templates[code] {
                 Some(template) => template,
