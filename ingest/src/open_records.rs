@@ -36,7 +36,7 @@ pub(crate) struct Tail {
     pub(crate) is_error_named: bool,
     /// Its last line is a frame, or a closing bracket behind the frames.
     pub(crate) ends_with_frame: bool,
-    /// Its last line names the error of Python's frames, and announces no further text.
+    /// Its last line ends a traceback of Python, and announces no further text.
     pub(crate) ends_with_error: bool,
     pub(crate) stage: Stage,
 }

@@ -42,8 +42,8 @@ impl Tail {
             is_error_named,
             ends_with_frame,
             ends_with_error: self.is_trace
-                && self.ends_trace(line)
-                && !line.trim_end().ends_with(':'),
+                && (self.ends_trace(line) && !line.trim_end().ends_with(':')
+                    || line.trim_start() == GROUP_END),
             stage: if ends_with_frame { Stage::Thrown } else { self.stage_after(line) },
         }
     }
@@ -92,6 +92,9 @@ impl Tail {
 }
 
 const TRACEBACK: &str = "Traceback (most recent call last):";
+/// The first and the last line of an `ExceptionGroup` (`TracebackException.format` in Python 3.11).
+const GROUP_TRACEBACK: &str = "  + Exception Group Traceback (most recent call last):";
+const GROUP_END: &str = "+------------------------------------";
 
 /// Whether a line opens a stack trace that has lines without indentation.
 fn opens_trace(line: &str) -> bool {
@@ -158,8 +161,9 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
 pub(super) fn begins_next_trace(first: &str, tail: Tail, line: &str) -> bool {
     let begins = |line: &str| line == TRACEBACK || is_exception(line);
     let is_complete = tail.stage == Stage::Thrown && !tail.is_trace;
-    let is_at_end = tail.ends_with_frame || tail.ends_with_error && line == TRACEBACK;
-    is_complete && (is_at_end || begins(first)) && (begins(line) || names_error(line))
+    let is_at_end = tail.ends_with_frame || begins(first);
+    tail.ends_with_error && matches!(line, TRACEBACK | GROUP_TRACEBACK)
+        || is_complete && is_at_end && (begins(line) || names_error(line))
 }
 
 /// A line behind tags in brackets, one of which is an id: `[shop] [7f3a9c1e-...] text`.

@@ -160,7 +160,18 @@ fn a_further_stack_trace_is_another_record_by_every_way_in() {
     let with_code = ["TypeError: one", "    at pay (/app/a.js:1:1) {", "  code: 'X'", "}"];
     let of_node = ["TypeError [ERR_INVALID_URL]: no", node[1]];
     let python = ["Traceback (most recent call last):", "  File \"a.py\", line 1", "KeyError: 4"];
-    let cases: [(Vec<&str>, &[usize]); 9] = [
+    let group = [
+        "  + Exception Group Traceback (most recent call last):",
+        "  |   File \"a.py\", line 5, in <module>",
+        "  | ExceptionGroup: many (1 sub-exception)",
+        "  +-+---------------- 1 ----------------",
+        "    | KeyError: 4",
+        "    +------------------------------------",
+    ];
+    let cases: [(Vec<&str>, &[usize]); 12] = [
+        ([&[FAILED][..], &group, &python].concat(), &[7, 3]),
+        ([&[FAILED][..], &python, &group].concat(), &[4, 6]),
+        ([&[FAILED][..], &group, &group].concat(), &[7, 6]),
         ([&[FAILED][..], &python, &python].concat(), &[4, 3]),
         ([&PANIC[..4], &node].concat(), &[4, 2]),
         ([python, python].concat(), &[3, 3]),
