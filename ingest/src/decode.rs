@@ -8,7 +8,6 @@ use needle_storage::{DecodedRequest, RawRequest};
 use crate::boundaries::Boundary;
 use crate::ids::IdFinder;
 use crate::line_formats::LineFormatCache;
-use crate::lines::Shapes;
 use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
@@ -26,7 +25,6 @@ pub(crate) struct Decoder {
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
     pub(crate) open_records: OpenRecords,
-    pub(crate) shapes: Shapes,
 }
 
 impl Decoder {
@@ -39,7 +37,6 @@ impl Decoder {
             line_formats,
             keeps_lines: false,
             open_records: OpenRecords::default(),
-            shapes: Shapes::default(),
         }
     }
 }

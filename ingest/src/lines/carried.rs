@@ -37,7 +37,7 @@ impl<'t> InputReader<'_, '_, 't> {
         {
             return None;
         }
-        let at = text_place(fields, shape)?;
+        let at = text_place(fields, shape.map(|shape| &*shape.candidates))?;
         let line = carrier::line_in(&fields[at])?;
         let key = || Inputs::key(self.input.key ^ source, fields);
         let is_carried = carrier > Carrier::Unknown

@@ -10,7 +10,6 @@ use super::fields::{Field, FieldValue, rename_conflicts};
 use super::key_choice::{Candidate, SourceKeys, candidates};
 use super::keys::{KeyRole, Role, TimeKey, role_of, time_key};
 use super::kind::Kind;
-use super::shapes::Shape;
 use crate::severity::{Scale, severity_of_letter, severity_of_word};
 use crate::timestamps::{TimestampParser, of_number};
 
@@ -286,9 +285,9 @@ fn remove(fields: &mut Vec<Field<'_>>, places: [Option<usize>; 4]) {
     fields.retain(|_| !places.contains(&numbers.next()));
 }
 
-/// The place of the field that is the text of a record.
-pub(super) fn text_place(fields: &[Field<'_>], shape: Option<&Shape>) -> Option<usize> {
-    let keys = SourceKeys { listed: shape.map(|it| &*it.candidates), ..SourceKeys::default() };
+/// The place of the field that is the text of a record. `listed` are the candidates of its shape.
+pub(super) fn text_place(fields: &[Field<'_>], listed: Option<&[Candidate]>) -> Option<usize> {
+    let keys = SourceKeys { listed, ..SourceKeys::default() };
     text_among(&candidates(fields, keys), fields)
 }
 

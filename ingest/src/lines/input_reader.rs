@@ -19,7 +19,7 @@ use super::piece::{Content, Line, Lines, Piece, ReadFields};
 use super::reader::LineReader;
 use super::records::Record;
 use super::settled::{SourceForm, Token};
-use super::shapes::ShapeTree;
+use super::shapes::{SHAPES, ShapeTree};
 use super::splitter::Splitter;
 use super::text::{Parsed, TextReader};
 use super::votes::Votes;
@@ -44,7 +44,7 @@ pub(super) fn read(
     let times = request.times.clone().with_lines(&input.text);
     let formats = request.formats.clone();
     let service = input.messages[0].entry.service.as_deref().or(request.default_service);
-    let shapes = request.decoder.shapes.of_service(service);
+    let shapes = SHAPES.of_service(service);
     let mut reader = InputReader {
         request,
         input,

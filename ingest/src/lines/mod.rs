@@ -90,7 +90,6 @@ pub(crate) use options::options_of;
 pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
 pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
-pub(crate) use shapes::Shapes;
 pub(crate) use span_rows::SpanAppender;
 pub use stored_body::message_of_body;
 

@@ -16,7 +16,7 @@ use super::rows::RawLog;
 use super::sender::keep_stated_names;
 use super::service_keys::UNKNOWN_SERVICE;
 use super::settled::SourceForm;
-use super::shapes::ShapeTree;
+use super::shapes::{SHAPES, ShapeTree};
 use super::text::{Parsed, TextReader};
 
 impl LineReader<'_> {
@@ -36,8 +36,7 @@ impl LineReader<'_> {
         let has_fields =
             kind == ValueKind::Map || kind == ValueKind::String && (is_line || is_object);
         let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
-        let shapes =
-            has_fields.then(|| self.decoder.shapes.of_service(Some(self.rows.builder.service())));
+        let shapes = has_fields.then(|| SHAPES.of_service(Some(self.rows.builder.service())));
         let read =
             shapes.as_ref().and_then(|it| self.read_body(kind, text.trim_end(), is_line, it));
         let mut entry = read.unwrap_or_default();

@@ -17,7 +17,7 @@
 
 use std::borrow::Cow;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
 
 use needle_storage::line_forms::json_values;
 use needle_storage::model::JsonScalar;
@@ -41,9 +41,12 @@ const BRANCHES_MAX: usize = 32;
 /// little more than their parse.
 const LINES_FOR_A_SHAPE: usize = 16;
 
+/// The shapes of the process. A shape depends only on its text, and on no setting.
+pub(super) static SHAPES: LazyLock<Shapes> = LazyLock::new(Shapes::default);
+
 /// The shapes of all services.
 #[derive(Debug, Default)]
-pub(crate) struct Shapes([Mutex<Arc<ShapeTree>>; TREES]);
+pub(super) struct Shapes([Mutex<Arc<ShapeTree>>; TREES]);
 
 /// The shapes of some services.
 #[derive(Debug, Default)]

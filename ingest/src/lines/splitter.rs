@@ -477,7 +477,8 @@ impl<'t> Splitter<'t> {
         self.columns = self.columns.take().or_else(|| columns::without_header(row));
         match self.columns.as_ref().and_then(|columns| columns.row(row)) {
             Some(fields) => {
-                self.fields(line, ReadFields { fields, form: "columns with a header", shape: None })
+                let form = "columns with a header";
+                self.fields(line, ReadFields { fields, form, shape: None });
             }
             None => {
                 (self.at, self.number, self.feed) = before;

@@ -1,10 +1,7 @@
-use std::sync::LazyLock;
-
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::decode::Decoder;
 use crate::lines::joining_tests::sent;
 use crate::lines::tests::ways::WAYS;
 use crate::lines::tests::{DECODER, logs_of, request};
@@ -62,13 +59,14 @@ fn is_known(tree: &ShapeTree, line: &str) -> bool {
     ShapeReader::new(tree).object(line, &mut budget()).unwrap().1.is_some()
 }
 
-/// A decoder whose trees have no room for the first step of a line.
-fn without_shapes() -> &'static Decoder {
-    static PLAIN: LazyLock<Decoder> = LazyLock::new(|| Decoder::new(IngestSettings::default()));
+/// Runs a function while no tree of the process has room for the first step of a line.
+fn without_shapes<T>(run: impl FnOnce() -> T) -> T {
     let tree = Arc::new(ShapeTree::default());
     (0..BRANCHES_MAX).for_each(|key| assert!(!is_known(&tree, &format!(r#"{{"{key}":1}}"#))));
-    PLAIN.shapes.0.iter().for_each(|own| *own.lock().unwrap() = tree.clone());
-    &PLAIN
+    SHAPES.0.iter().for_each(|own| *own.lock().unwrap() = tree.clone());
+    let result = run();
+    SHAPES.0.iter().for_each(|own| *own.lock().unwrap() = Arc::default());
+    result
 }
 
 #[test]
@@ -121,13 +119,13 @@ proptest! {
     fn shapes_change_no_record(lines in any_lines(), way in 0..WAYS.len()) {
         let pushed = WAYS[way].request(&sent(lines.iter().map(|line| (1, &**line))));
         for request in [request(lines.join("\n").as_bytes()), pushed] {
-            let read = |decoder: &Decoder| {
-                let result = decoder.decode(&request);
+            let read = || {
+                let result = DECODER.decode(&request);
                 result.map(|it| (logs_of(&it), it.rejections, it.decoded.has_own_timestamps))
             };
-            let expected = format!("{:?}", read(without_shapes()));
-            for _ in 0..2 {
-                prop_assert_eq!(&format!("{:?}", read(&DECODER)), &expected);
+            let expected = format!("{:?}", without_shapes(read));
+            for _ in 0..3 {
+                prop_assert_eq!(&format!("{:?}", read()), &expected);
             }
         }
     }

@@ -70,7 +70,7 @@ impl<'a> ViewColumns<'a> {
             column::SCOPE => self.scope = Some(DictionaryView::new(array)),
             column::FLAGS => self.flags = Some(array.as_primitive()),
             column::DROPPED_ATTRIBUTES_COUNT => {
-                self.dropped_attributes_count = Some(array.as_primitive())
+                self.dropped_attributes_count = Some(array.as_primitive());
             }
             column::OBSERVED_TIMESTAMP => self.observed_timestamp = Some(array.as_primitive()),
             column::OBSERVED_AFTER => self.observed_after = Some(array.as_primitive()),
