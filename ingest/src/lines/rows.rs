@@ -177,7 +177,7 @@ pub(crate) struct LogAppender<'d> {
     known_keys: KnownKeys,
     rejections: Rejections,
     /// The place of each row in the request.
-    places: Vec<usize>,
+    places: Vec<u32>,
     pub(super) open_rows: Vec<OpenRow>,
     pub(super) table_rows: TableRows,
     derived_texts: DerivedTexts,
@@ -340,7 +340,7 @@ impl<'d> LogAppender<'d> {
         }
 
         let message_place = raw.body.zip(raw.message).map(|((_, body), it)| place_of(body, it));
-        self.places.push(place);
+        self.places.push(u32::try_from(place).unwrap_or(u32::MAX));
         self.builder.append(&LogRow {
             timestamp: time,
             original_time: (raw.time == 0).then_some(0),
