@@ -95,11 +95,19 @@ const TRACEBACK: &str = "Traceback (most recent call last):";
 /// The first and the last line of an `ExceptionGroup` (`TracebackException.format` in Python 3.11).
 const GROUP_TRACEBACK: &str = "  + Exception Group Traceback (most recent call last):";
 const GROUP_END: &str = "+------------------------------------";
+const GROUP_START: &str = "  +-+---------------- 1 ";
+/// The lines before the traceback of a worker (`_ExceptionWithTraceback` in concurrent.futures, and
+/// `ExceptionWithTraceback` in multiprocessing.pool).
+const REMOTE_TRACEBACK: [&str; 3] = [
+    "concurrent.futures.process._RemoteTraceback:",
+    "multiprocessing.pool.RemoteTraceback:",
+    "\"\"\"",
+];
 
 /// Whether a line opens a stack trace that has lines without indentation.
 fn opens_trace(line: &str) -> bool {
-    const BEGINS: [&str; 5] =
-        ["panic:", "During handling of", "The above exception", "#0 ", "Stack trace:"];
+    const BEGINS: [&str; 6] =
+        ["panic:", "During handling of", "The above exception", "#0 ", "Stack trace:", GROUP_START];
     line.ends_with(TRACEBACK)
         || is_goroutine(line)
         || BEGINS.iter().any(|begin| line.starts_with(begin))
@@ -124,6 +132,7 @@ pub(super) fn continues(tail: Tail, line: &str) -> bool {
     tail.takes_next
         || is_of_trace(line)
         || is_closing(line)
+        || REMOTE_TRACEBACK.contains(&line.trim_end())
         || ruby::is_frame(line)
         || tail.stage == Stage::Thrown && (line == "Causes:" || is_of_postgresql_error(line))
         || tail.stage == Stage::Empty && ruby::exception_class(line).is_some()
@@ -148,11 +157,16 @@ pub(super) fn is_in_trace<'l>(line: &str, following: impl Iterator<Item = &'l st
     let mut details =
         details.take_while(|it| is_indented(it) || has_details && !is_own(it)).peekable();
 
+    // A group that was never raised has no traceback above its name.
+    let opens_group = line.starts_with(GROUP_START)
+        || line.starts_with("  | ") && details.peek().is_some_and(|it| it.starts_with(GROUP_START));
+
     // A frame of Go is a function, and its file on the next line.
     let is_go_file = |line: &str| line.starts_with('\t') && line.contains(".go:");
     let is_go_frame = is_go_file(line) || details.peek().is_some_and(|next| is_go_file(next));
     let precedes_frame = details.any(is_of_stack);
     let is_sure = is_of_trace(line) && !is_exception(line) || line.ends_with(TRACEBACK);
+    let is_sure = is_sure || opens_group || REMOTE_TRACEBACK.contains(&line.trim_end());
     !line.contains('\n') && (is_sure || is_go_frame || precedes_frame)
 }
 

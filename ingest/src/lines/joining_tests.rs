@@ -125,6 +125,11 @@ fn the_frames_below_an_event_show_that_it_is_of_a_stack_trace() {
     assert_eq!(lengths([events(&[FAILED, THROWN, "second line", FRAME])]), [4]);
     let group = "  + Exception Group Traceback (most recent call last):";
     assert_eq!(lengths([events(&[FAILED, group, "  |   File \"a.py\", line 1"])]), [3]);
+    let members = "  +-+---------------- 1 ----------------";
+    let unraised = [FAILED, "  | ExceptionGroup: two", members, "    | KeyError: 'k'"];
+    assert_eq!(lengths([events(&unraised)]), [4]);
+    let remote = [FAILED, "multiprocessing.pool.RemoteTraceback: ", "\"\"\"", group];
+    assert_eq!(lengths([events(&remote)]), [4]);
     assert_eq!(lengths([events(&[FAILED, "shop/pay.Charge", "\t/app/pay/pay.go:40"])]), [3]);
 }
 

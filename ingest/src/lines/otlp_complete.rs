@@ -39,13 +39,11 @@ impl LineReader<'_> {
         let shapes = has_fields.then(|| SHAPES.of_service(Some(self.rows.builder.service())));
         let read =
             shapes.as_ref().and_then(|it| self.read_body(kind, text.trim_end(), is_line, it));
-        let mut entry = read.unwrap_or_default();
-        if has_fields {
-            self.stage_fields(&mut entry);
-        }
+        let (mut entry, is_own_object) = read.unwrap_or_default();
+        let has_all_fields = has_fields && self.stage_fields(&mut entry);
 
         // The body and the attributes fill only what OTLP has left open.
-        let mut raw = *raw;
+        let mut raw = RawLog { is_body_staged: is_own_object && has_all_fields, ..*raw };
         raw.message = Some(entry.body.as_ref().map_or(&*text, |(_, message)| message));
         let level = level.or(entry.level).filter(|_| !raw.has_severity());
         if let Some(level) = &level {
@@ -65,14 +63,15 @@ impl LineReader<'_> {
         }
     }
 
-    /// Reads a body that is a map or a JSON object, or any line if `is_line`.
+    /// Reads a body that is a map or a JSON object, or any line if `is_line`. Also returns whether
+    /// the fields are the members of the body, and not those of a line within it.
     fn read_body<'t>(
         &mut self,
         kind: ValueKind,
         body: &'t str,
         is_line: bool,
         shapes: &'t ShapeTree,
-    ) -> Option<Entry<'t>> {
+    ) -> Option<(Entry<'t>, bool)> {
         let service = self.rows.builder.service();
         let mut entry = Entry::default();
         if service != UNKNOWN_SERVICE {
@@ -95,6 +94,7 @@ impl LineReader<'_> {
             _ if is_line => None,
             _ => return None,
         };
+        let is_object = matches!(parsed, Parsed::Object(..));
         reader.take(body, parsed, &mut entry).ok()?;
 
         // A runtime or a collector may have put the object around the line of the application.
@@ -106,12 +106,14 @@ impl LineReader<'_> {
             reader.read(line.trim_end(), &mut within).ok()?;
             entry.replace_by(within);
         }
-        Some(entry)
+        Some((entry, is_object && carrier.is_none()))
     }
 
-    /// Adds the fields of a body to the staged attributes, and the type of its exception.
-    fn stage_fields(&mut self, entry: &mut Entry<'_>) {
+    /// Adds the fields of a body to the staged attributes, and the type of its exception. Returns
+    /// whether each field has kept its key.
+    fn stage_fields(&mut self, entry: &mut Entry<'_>) -> bool {
         let mut fields = std::mem::take(&mut entry.fields);
+        let count = fields.len();
         // Readers would take it for the line.
         fields.retain(|field| field.key != ORIGINAL_KEY);
 
@@ -121,9 +123,11 @@ impl LineReader<'_> {
         let keys: HashSet<&str, ahash::RandomState> =
             stated.iter().map(|field| &*field.key).collect();
         fields.retain(|field| !keys.contains(&*field.key));
+        let mut has_all = fields.len() == count;
         let hides = self.rows.origin().sender().keys.hidden_by(stated.iter().map(|it| &*it.key));
         for field in fields.iter_mut().filter(move |field| hides(&field.key)) {
             field.key.to_mut().push_str("_extracted");
+            has_all = false;
         }
         let kept = keep_stated_names([&stated], &mut fields);
         fields.extend(kept);
@@ -132,5 +136,6 @@ impl LineReader<'_> {
         if let Some(name) = entry.text().and_then(exception_type) {
             self.rows.stage_derived(&[Field::text("exception.type", name)]);
         }
+        has_all
     }
 }

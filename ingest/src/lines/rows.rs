@@ -95,6 +95,8 @@ pub(crate) struct RawLog<'a> {
     pub(crate) body: Option<(ValueKind, &'a str)>,
     /// The message, if the body may be something else.
     pub(crate) message: Option<&'a str>,
+    /// Whether the body is a JSON object whose members are all staged as attributes, or read.
+    pub(crate) is_body_staged: bool,
     pub(crate) trace_id: Option<TraceId>,
     pub(crate) span_id: Option<SpanId>,
     pub(crate) flags: u32,
@@ -431,6 +433,12 @@ impl<'d> LogAppender<'d> {
             (Some(read), _) => {
                 finder.body(read.searched, &mut found);
                 found.take_head(read.head);
+            }
+            (None, Some((ValueKind::String, text))) if raw.is_body_staged => {
+                // A message in JSON may spell its ids with escapes.
+                let escaped = raw.message.filter(|_| text.contains('\\'));
+                finder.text(escaped.unwrap_or_default(), &mut found);
+                finder.text(text, &mut found);
             }
             (None, Some((ValueKind::String, text))) => finder.body(text, &mut found),
             (None, Some((ValueKind::Map, json))) => finder.named_in(json, &mut found),
