@@ -5,9 +5,10 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
-from commands import run
+from commands import Argument, run
 from ports import Ports
 from processes import Process
 
@@ -25,9 +26,14 @@ http {
     log_format request '$remote_addr - $remote_user [$time_local] "$request" $status '
         '$body_bytes_sent "$http_referer" "$http_user_agent" rt=$request_time '
         'request_id=$request_id';
+    log_format json escape=json '{"time":"$time_iso8601","remote_addr":"$remote_addr",'
+        '"request_id":"$request_id","request":"$request","status":$status,'
+        '"body_bytes_sent":$body_bytes_sent,"request_time":$request_time,'
+        '"upstream_addr":"$upstream_addr","upstream_response_time":"$upstream_response_time",'
+        '"http_user_agent":"$http_user_agent"}';
     server {
         listen 127.0.0.1:NGINX_PORT;
-        access_log ACCESS_LOG request;
+        access_log ACCESS_LOG LOG_FORMAT;
         add_header X-Request-Id $request_id always;
         location / {
             proxy_pass http://127.0.0.1:SHOP_PORT;
@@ -39,8 +45,24 @@ http {
 """
 
 
+@dataclass(frozen=True)
+class Database:
+    """The controls of a running PostgreSQL."""
+
+    pg_ctl: list[str]
+    psql: list[Argument]
+
+    def control(self, action: str) -> None:
+        """Start or stop the server."""
+        run(*self.pg_ctl, action)
+
+    def execute(self, statement: str) -> None:
+        """Run a statement in the database `shop`."""
+        run(*self.psql, "--command", statement)
+
+
 @contextmanager
-def postgresql(port: int) -> Iterator[None]:
+def postgresql(port: int) -> Iterator[Database]:
     """Run PostgreSQL with the empty database `shop` until the block ends."""
     installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
     programs = Path(installed).resolve().parent
@@ -61,8 +83,9 @@ def postgresql(port: int) -> Iterator[None]:
         control = [*user, str(programs / "pg_ctl"), "--pgdata", data, "--log", f"{data}/start"]
         run(*control, "start")
         try:
-            run(programs / "createdb", "--host=127.0.0.1", f"--port={port}", "-U", "shop", "shop")
-            yield
+            target = ["--host=127.0.0.1", f"--port={port}", "-U", "shop", "shop"]
+            run(programs / "createdb", *target)
+            yield Database(control, [programs / "psql", "--no-psqlrc", *target])
         finally:
             run(*control, "stop")
 
@@ -76,11 +99,11 @@ def redis(port: int, folder: Path) -> Process:
     )
 
 
-def nginx(ports: Ports, folder: Path) -> Process:
+def nginx(ports: Ports, folder: Path, log_format: str = "request") -> Process:
     """Describe an nginx in front of the shop, and write its settings."""
     settings = NGINX_SETTINGS.replace("NGINX_PORT", str(ports.nginx))
     settings = settings.replace("SHOP_PORT", str(ports.shop)).replace("ACCESS_LOG", ACCESS_LOG)
-    (folder / "nginx.conf").write_text(settings)
+    (folder / "nginx.conf").write_text(settings.replace("LOG_FORMAT", log_format))
     program = shutil.which("nginx") or "/usr/sbin/nginx"
     return Process(
         [program, "-p", folder, "-c", "nginx.conf", "-e", "stderr"],

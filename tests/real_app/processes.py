@@ -37,6 +37,14 @@ def running(*processes: Process) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def running_one(process: Process) -> Iterator["subprocess.Popen[bytes]"]:
+    """Run one process like `running`, and yield it, so that the block can signal it."""
+    with _started(process) as child:
+        _poll_ready(process, child)
+        yield child
+
+
 def poll(what: str, is_done: Callable[[], bool]) -> None:
     """Wait until a condition holds."""
     deadline = time.monotonic() + TIMEOUT_S

@@ -18,6 +18,14 @@ PRICES = Path(os.environ["REAL_APP_PRICES"])
 # addresses of four clouds.
 NODE_DETECTORS = "env,host,process,serviceinstance"
 PYTHON_DETECTORS = "host,process,otel"
+SHOP_THREADS = 24
+PRICES_VERSION = "3.2.0"
+PRODUCTION_VARIABLES = {
+    "SHOP_IS_PRODUCTION": "1",
+    "OTEL_LOGS_EXPORTER": "none",
+    "OTEL_PYTHON_DISABLED_INSTRUMENTATIONS": "logging",
+    "OTEL_BSP_SCHEDULE_DELAY": "1000",
+}
 
 
 @dataclass(frozen=True)
@@ -43,6 +51,8 @@ class Services:
     ports: Ports
     exporter: Exporter
     folder: Path
+    # In production, the services write JSON logs, export only spans, and have timeouts.
+    is_production: bool = False
 
     def seed_database(self) -> None:
         """Create the tables and their rows, without instrumentation."""
@@ -56,6 +66,8 @@ class Services:
         """Describe Django in Gunicorn."""
         address = f"127.0.0.1:{self.ports.shop}"
         arguments = ["--bind", address, "--preload", "--no-control-socket", "shop.wsgi"]
+        if self.is_production:
+            arguments.append(f"--threads={SHOP_THREADS}")
         return self._python("shop", release, [VENV / "bin/gunicorn", *arguments], "Booting worker")
 
     def worker(self, release: Release) -> Process:
@@ -64,10 +76,15 @@ class Services:
         arguments = ["--app=shop.celery", "worker", "--pool=solo", "--loglevel=INFO"]
         return self._python("worker", release, [VENV / "bin/celery", *arguments], " ready.")
 
+    def backfill(self) -> Process:
+        """Describe the batch job that floods the worker. It has no instrumentation."""
+        command: list[Argument] = [VENV / "bin/python", "-m", "shop.backfill"]
+        return Process(command, self.folder / "backfill.out", self._django_variables(), "started")
+
     def prices(self) -> Process:
         """Describe Express."""
         variables = {
-            **self._sdk_variables("prices", "3.2.0"),
+            **self._sdk_variables("prices", PRICES_VERSION),
             "OTEL_NODE_RESOURCE_DETECTORS": NODE_DETECTORS,
             "OTEL_EXPORTER_OTLP_PROTOCOL": "http/json"
             if self.exporter.is_json
@@ -75,6 +92,7 @@ class Services:
             "NODE_PATH": str(PRICES / "node_modules"),
             "NODE_OPTIONS": "--require @opentelemetry/auto-instrumentations-node/register",
             "PRICES_PORT": str(self.ports.prices),
+            "POSTGRESQL_PORT": str(self.ports.postgresql),
             "PARTNER_URL": f"http://localhost:{self.ports.partner}",
         }
         command: list[Argument] = ["node", PRICES / "server.cjs"]
@@ -88,7 +106,7 @@ class Services:
             "SHOP_HAS_BUGS": str(int(release.has_bugs)),
             "OTEL_EXPERIMENTAL_RESOURCE_DETECTORS": PYTHON_DETECTORS,
             "OTEL_TRACES_EXPORTER": exporter,
-            "OTEL_LOGS_EXPORTER": exporter,
+            "OTEL_LOGS_EXPORTER": "none" if self.is_production else exporter,
             "OTEL_INSTRUMENTATION_HTTP_CAPTURE_HEADERS_SERVER_REQUEST": "x-request-id",
             "OTEL_INSTRUMENTATION_GENAI_CAPTURE_MESSAGE_CONTENT": "span_only",
             "OTEL_PYTHON_LOG_CODE_ATTRIBUTES": "true",
@@ -112,6 +130,7 @@ class Services:
     def _sdk_variables(self, name: str, version: str) -> dict[str, str]:
         resource = f"service.version={version},deployment.environment.name=production"
         return {
+            **(PRODUCTION_VARIABLES if self.is_production else {}),
             "OTEL_SERVICE_NAME": name,
             "OTEL_RESOURCE_ATTRIBUTES": resource,
             "OTEL_EXPORTER_OTLP_ENDPOINT": self.exporter.url,

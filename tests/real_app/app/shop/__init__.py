@@ -1,1 +1,1 @@
-"""A shop on Django and Celery. It has no code for OpenTelemetry."""
+"""A shop on Django and Celery. It has no code that makes spans."""

@@ -11,12 +11,12 @@ from django.db import transaction
 from django.db.models import F
 from django.http import HttpRequest, JsonResponse
 from django.shortcuts import get_object_or_404
+from structlog.contextvars import get_contextvars
 
 from shop.models import Order, Product, Review
 from shop.tasks import summarize_review
 
 LATEST_PRODUCTS = 40
-PRICES_TIMEOUT_S = 30
 
 log = logging.getLogger(__name__)
 
@@ -81,7 +81,10 @@ def review(request: HttpRequest, id: int) -> JsonResponse:
 
 def _fetch_price(product_id: int) -> dict[str, int]:
     url = f"{settings.PRICES_URL}/products/{product_id}"
-    response = requests.get(url, params={"currency": "USD"}, timeout=PRICES_TIMEOUT_S)
+    # `requests` leaves out a header without a value.
+    headers = {"X-Request-Id": get_contextvars().get("request_id")}
+    timeout_s = settings.PRICES_TIMEOUT_S
+    response = requests.get(url, params={"currency": "USD"}, headers=headers, timeout=timeout_s)
     response.raise_for_status()
     price: dict[str, int] = response.json()
     return price
