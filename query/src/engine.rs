@@ -44,7 +44,7 @@ use needle_storage::{ClusterReport, Store};
 
 use crate::error::QueryError;
 use crate::journey::cache::JourneyCache;
-use crate::journey::neighbor_clocks;
+use crate::journey::neighbors::NeighborCache;
 use crate::language::Query;
 use crate::limits::TIMEOUT_RESERVE_SHARE;
 use crate::output::completeness::completeness;
@@ -119,7 +119,7 @@ pub struct QueryEngine {
     answer_memory: Weak<AnswerMemory>,
     tail_dispatchers: TailDispatchers,
     executor: Executor,
-    offset_cache: neighbor_clocks::OffsetCache,
+    neighbor_cache: NeighborCache,
     deadline: Option<Instant>,
     filter: Option<RecordFilter>,
 }
@@ -153,7 +153,7 @@ impl QueryEngine {
             answer_memory: Weak::new(),
             tail_dispatchers: TailDispatchers::default(),
             executor,
-            offset_cache: neighbor_clocks::OffsetCache::default(),
+            neighbor_cache: NeighborCache::default(),
             deadline: None,
             filter: None,
         }

@@ -132,6 +132,9 @@ pub(crate) struct Record {
     /// In a journey: why the record belongs to its node.
     #[serde(default, deserialize_with = "lenient")]
     pub(crate) inferred: Option<Inference>,
+    /// In a journey: the records that repeat it.
+    #[serde(default)]
+    pub(crate) copies: Vec<Value>,
 }
 
 impl Record {
@@ -234,11 +237,21 @@ pub(crate) struct Journey {
     pub(crate) groups: Vec<SiblingGroup>,
     #[serde(default)]
     pub(crate) linked: Vec<Linked>,
+    #[serde(default)]
+    pub(crate) mentions: Option<Mentions>,
     #[serde(default, deserialize_with = "lenient")]
     pub(crate) clock: Vec<ClockOffset>,
     #[serde(default, deserialize_with = "lenient")]
     pub(crate) completeness: Completeness,
     pub(crate) next_cursor: Option<String>,
+}
+
+/// The logs outside of a journey that mention one of its ids.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Mentions {
+    pub(crate) records: Vec<Record>,
+    pub(crate) has_more: bool,
+    pub(crate) query: String,
 }
 
 /// A node of the tree.

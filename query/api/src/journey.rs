@@ -4,6 +4,7 @@ use needle_model::{SpanId, TraceId, UnixNanos};
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
+use crate::record::{self, Record};
 use crate::time::{self, Rfc3339Time};
 use crate::{Completeness, CompletenessState, JourneyError, TargetSummary};
 
@@ -51,10 +52,29 @@ pub struct JourneyHead {
     pub groups: Vec<SiblingGroup>,
     /// Journeys that are connected by span links.
     pub linked: Vec<LinkedJourney>,
+    /// Logs that have an id of the journey in their text, but not as an id. Only on the first page,
+    /// and absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mentions: Option<Mentions>,
     /// The estimated clock offsets.
     pub clock: Vec<ClockOffset>,
     /// Whether records are missing.
     pub completeness: JourneyCompleteness,
+}
+
+/// Logs that mention a long id of a journey, for example under a key that is not known as an id.
+/// They are not in its tree, and lead to no further records.
+#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
+pub struct Mentions {
+    /// The first of them, in time order.
+    #[serde(with = "record")]
+    #[schema(value_type = Vec<Record>)]
+    pub records: Vec<needle_model::Record>,
+    /// Whether there are more.
+    pub has_more: bool,
+    /// The query that finds them.
+    pub query: String,
 }
 
 /// Whether a journey is complete.

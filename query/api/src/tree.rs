@@ -157,6 +157,11 @@ pub struct NodeLog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub inferred: Option<Inference>,
+    /// The same event as a collector has read it from a file, if an SDK has sent this record.
+    /// Absent if there is no copy.
+    #[serde(with = "record", skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<Record>)]
+    pub copies: Vec<model::Record>,
 }
 
 fn kind_name<S: Serializer>(kind: &SpanKind, json: S) -> Result<S::Ok, S::Error> {

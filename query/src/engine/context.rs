@@ -15,7 +15,8 @@ use needle_storage::{
 
 use super::memory::{Held, QueryMemory};
 use super::report::{Report, TimeRange};
-use crate::journey::{self, bulk, neighbor_clocks};
+use crate::journey::neighbors::{Learned, NeighborCache, NeighborReader};
+use crate::journey::{self, bulk};
 use crate::language::Query;
 use crate::limits::{BULK_GRAPH_BYTES_MAX, JOURNEY_RECORD_BYTES};
 use crate::rollups::reader::Visit;
@@ -26,7 +27,7 @@ use crate::search::warnings::NEWEST_SHARDS;
 use crate::search::{self, warnings};
 use crate::services::graph;
 use crate::services::requests::Resolved;
-use crate::stitch::{OffsetObservation, RecordVisitor};
+use crate::stitch::RecordVisitor;
 
 /// The memory of a journey is counted after each so many records.
 const JOURNEY_RECORDS_PER_CHARGE: usize = 4_096;
@@ -39,7 +40,7 @@ pub(super) struct QueryContext {
     until: RecordId,
     cancelled_flag: Arc<AtomicBool>,
     tenant: Tenant,
-    offset_cache: neighbor_clocks::OffsetCache,
+    neighbor_cache: NeighborCache,
     pub(super) executor: Executor,
     /// None for records that are in no store.
     pub(super) memory: Option<Arc<QueryMemory>>,
@@ -54,7 +55,7 @@ impl QueryContext {
         snapshot: Arc<Snapshot>,
         cancelled_flag: Arc<AtomicBool>,
         tenant: Tenant,
-        offset_cache: neighbor_clocks::OffsetCache,
+        neighbor_cache: NeighborCache,
         executor: Executor,
     ) -> QueryContext {
         let (until, report) = (snapshot.next_record_id(), Report::default());
@@ -63,7 +64,7 @@ impl QueryContext {
             until,
             cancelled_flag,
             tenant,
-            offset_cache,
+            neighbor_cache,
             executor,
             memory: None,
             report,
@@ -299,7 +300,7 @@ impl bulk::BulkReader for QueryContext {
     }
 }
 
-impl neighbor_clocks::ClockReader for QueryContext {
+impl NeighborReader for QueryContext {
     fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError> {
         graph::GraphReader::scan(self, scan, visit)
     }
@@ -326,13 +327,8 @@ impl neighbor_clocks::ClockReader for QueryContext {
         }
     }
 
-    fn cached_offsets(&self, id: &str) -> Option<Arc<Vec<OffsetObservation>>> {
-        self.offset_cache.get(&self.tenant, &self.snapshot, id).filter(|_| !self.hides_records())
-    }
-
-    fn cache_offsets(&self, id: &str, observations: &Arc<Vec<OffsetObservation>>) {
-        if !self.hides_records() {
-            self.offset_cache.insert(&self.tenant, &self.snapshot, id, observations);
-        }
+    fn with_cache<T>(&self, use_it: impl FnOnce(&mut Learned) -> T) -> Option<T> {
+        let has_all = !self.hides_records();
+        has_all.then(|| self.neighbor_cache.with(&self.tenant, &self.snapshot, use_it))
     }
 }

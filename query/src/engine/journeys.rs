@@ -17,9 +17,9 @@ use super::probes::ProbeBudget;
 use super::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::background::{self, KindFilter};
-use crate::journey::cache::{CacheKey, CachedJourney};
+use crate::journey::cache::{CacheKey, CachedJourney, JourneyCache};
 use crate::journey::{JourneyOutline, JourneyPage};
-use crate::journey::{first_error, list, neighbor_clocks, slowest};
+use crate::journey::{first_error, list, mentions, neighbor_clocks, slowest};
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
 use crate::response::{
@@ -38,27 +38,24 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
         let (cache, key) = (self.journey_cache.clone(), CacheKey::of(tenant, &request));
+        self.run("journey", tenant, move |context| page_of(&context, &cache, &key, &request)).await
+    }
+
+    /// The same, with the logs that mention the journey on its first page.
+    pub async fn journey_with_mentions(
+        &self,
+        tenant: &Tenant,
+        request: JourneyRequest,
+    ) -> Result<Option<Journey>, QueryError> {
+        let cache = self.journey_cache.clone();
+        let key = CacheKey::of(tenant, &request);
         self.run("journey", tenant, move |context| {
-            let page = JourneyPage::of(&request)?;
-            let cached = match page.tree {
-                CursorTree::Of(name) => cache.get(&key, Some(name), &context.snapshot),
-                _ if page.is_first() => cache.get_fresh(&key, &context.snapshot),
-                _ => cache.get(&key, None, &context.snapshot),
-            };
-            if let Some(CachedJourney { name, outline, snapshot }) = cached {
-                return Ok(Some(page.of_cached(&context.on(snapshot), &outline, name)?));
+            // They are not cached with the tree, because a deletion of them leaves it intact.
+            let mut journey = page_of(&context, &cache, &key, &request)?;
+            if let Some(journey) = journey.as_mut().filter(|_| request.cursor.is_none()) {
+                journey.head.mentions = mentions::of(&context, journey)?;
             }
-            let stitched = match page.tree {
-                CursorTree::Of(name) => stitch_again(&context, &request, name)?,
-                _ => stitch_present(&context, &request, JOURNEY_WHOLE_MAX)?,
-            };
-            let Some((outline, name)) = stitched else { return Ok(None) };
-            if !page.leaves_some(&outline) {
-                return Ok(Some(outline.into_page(&context)?));
-            }
-            let (outline, snapshot) = (Arc::new(outline), context.snapshot.clone());
-            cache.insert(key.clone(), CachedJourney { name, outline: outline.clone(), snapshot });
-            Ok(Some(page.of_cached(&context, &outline, name)?))
+            Ok(journey)
         })
         .await
     }
@@ -159,6 +156,35 @@ impl QueryEngine {
         })
         .await
     }
+}
+
+/// A page of a journey, from the cache if that has its tree.
+fn page_of(
+    context: &QueryContext,
+    cache: &JourneyCache,
+    key: &CacheKey,
+    request: &JourneyRequest,
+) -> Result<Option<Journey>, QueryError> {
+    let page = JourneyPage::of(request)?;
+    let cached = match page.tree {
+        CursorTree::Of(name) => cache.get(key, Some(name), &context.snapshot),
+        _ if page.is_first() => cache.get_fresh(key, &context.snapshot),
+        _ => cache.get(key, None, &context.snapshot),
+    };
+    if let Some(CachedJourney { name, outline, snapshot }) = cached {
+        return Ok(Some(page.of_cached(&context.on(snapshot), &outline, name)?));
+    }
+    let stitched = match page.tree {
+        CursorTree::Of(name) => stitch_again(context, request, name)?,
+        _ => stitch_present(context, request, JOURNEY_WHOLE_MAX)?,
+    };
+    let Some((outline, name)) = stitched else { return Ok(None) };
+    if !page.leaves_some(&outline) {
+        return Ok(Some(outline.into_page(context)?));
+    }
+    let (outline, snapshot) = (Arc::new(outline), context.snapshot.clone());
+    cache.insert(key.clone(), CachedJourney { name, outline: outline.clone(), snapshot });
+    Ok(Some(page.of_cached(context, &outline, name)?))
 }
 
 /// Finds a page of journeys in some order.

@@ -168,12 +168,12 @@ impl Run {
         let answer = match hold_work(&memory, kind, snapshot.shard_rows()) {
             true => {
                 let executor = engine.executor.charging(memory.clone());
-                let offsets = engine.offset_cache.clone();
+                let neighbors = engine.neighbor_cache.clone();
                 let mut context = QueryContext::new(
                     Arc::new(snapshot),
                     cancelled.clone(),
                     tenant.clone(),
-                    offsets,
+                    neighbors,
                     executor,
                 );
                 context.deadline = engine.deadline;

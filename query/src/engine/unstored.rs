@@ -11,7 +11,7 @@ use needle_storage::{DerivedRow, Snapshot};
 use super::context::QueryContext;
 use super::selection::Selection;
 use crate::error::QueryError;
-use crate::journey::neighbor_clocks::OffsetCache;
+use crate::journey::neighbors::NeighborCache;
 use crate::language::Query;
 
 /// The steps of a query that ends in records, for records that are in no store.
@@ -52,8 +52,8 @@ impl StepRunner {
     pub fn run(&self, records: &[Record], filter: Predicate) -> Result<StepRows, QueryError> {
         let StepRunner { query, executor, start, end } = self.clone();
         let snapshot = Arc::new(Snapshot::of_records(records));
-        let (tenant, offsets) = (Tenant::default(), OffsetCache::default());
-        let context = QueryContext::new(snapshot, Arc::default(), tenant, offsets, executor);
+        let (tenant, neighbors) = (Tenant::default(), NeighborCache::default());
+        let context = QueryContext::new(snapshot, Arc::default(), tenant, neighbors, executor);
         let selection = Selection { context, query, filter, start, end };
         let page = RecordPage::First { limit: usize::MAX, ascending: true, after: None };
         let mut rows = selection.collect(page)?;

@@ -5,61 +5,41 @@
 //! Which journeys are read depends only on the stored records: those nearest in time in which the
 //! process took part. So the same records give the same result, whatever was queried before.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
 use needle_storage::model::conventions::INSTANCE;
-use needle_storage::model::{CanonicalId, IdTerm, Tenant, UnixNanos, column};
+use needle_storage::model::{CanonicalId, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
-use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, Snapshot, SnapshotVersion};
-use parking_lot::Mutex;
+use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use crate::journey::{self, JourneyOutline, ids_of, read_collected};
+use super::neighbor_calls::CallGraphs;
+use super::neighbors::NeighborReader;
+use crate::journey::{JourneyOutline, ids_of, read_collected};
 use crate::limits::{
-    NEIGHBOR_DISTANCES_NS, NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX, NEIGHBORS_MAX,
-    UNCERTAIN_CLOCKS_MAX,
+    NEIGHBOR_DISTANCES_NS, NEIGHBOR_RECORDS_MAX, NEIGHBORS_MAX, UNCERTAIN_CLOCKS_MAX,
 };
-use crate::rollups::reader::Visit;
 use crate::stitch::{
-    OffsetObservation, RecordVisitor, StitchOptions, StitchedJourney, UncertainClock,
-    collect_records, observe_offsets, stitch,
+    OffsetObservation, StitchOptions, StitchedJourney, UncertainClock, collect_records,
+    observe_offsets, stitch,
 };
 
 /// The columns that identify the journey of a record.
 const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::TRACE_ID, column::REQUEST_ID];
 
-/// What the estimation reads from.
-pub(crate) trait ClockReader: journey::JourneyReader {
-    /// Calls `visit` with the rows of a scan.
-    fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError>;
-    /// Outlines of the records that carry one of the terms and are not in `known`, or `None` if
-    /// there are more than `max`.
-    fn few_by_ids(
-        &self,
-        terms: &[IdTerm],
-        known: &ExcludedRecords<'_>,
-        max: usize,
-        take: &mut RecordVisitor<'_>,
-    ) -> Result<Option<Coverage>, ReadError>;
-    /// The cached offsets of a journey. They are valid until records are added or deleted.
-    fn cached_offsets(&self, id: &str) -> Option<Arc<Vec<OffsetObservation>>>;
-    /// Caches the offsets of a journey.
-    fn cache_offsets(&self, id: &str, observations: &Arc<Vec<OffsetObservation>>);
-}
-
 /// The journey of an id, stitched from the outlines of its records. If some of its clocks are
 /// uncertain, it is stitched a second time with the offsets from other journeys. If no record has
 /// the id, the inner error lists what was not searched.
 pub(crate) fn outline(
-    read: &impl ClockReader,
+    read: &impl NeighborReader,
     id: &str,
     options: StitchOptions,
     whole_max: usize,
 ) -> Result<Result<JourneyOutline, Vec<String>>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
     let copy = collected.copy_for_second_pass();
-    let Some(stitched) = stitch(id, &mut collected, options, Arc::default()) else {
+    let Some(stitched) = CallGraphs::default().stitch(read, id, &mut collected, options)? else {
         return Ok(Err(collected.failures));
     };
     let mut observations = Vec::new();
@@ -72,7 +52,7 @@ pub(crate) fn outline(
     let stitched = match copy.filter(|_| !observations.is_empty()) {
         Some(copy) => {
             collected.restore(copy);
-            stitch(id, &mut collected, options, Arc::new(observations))
+            stitch(id, &mut collected, options, Arc::new(observations), &mut |_| None)
         }
         None => Some(stitched),
     };
@@ -153,7 +133,7 @@ fn nearest(
 
 /// The appearances of a process in a period, by time.
 pub(crate) fn appearances(
-    read: &impl ClockReader,
+    read: &impl NeighborReader,
     uncertain: &UncertainClock,
     period: Range<UnixNanos>,
 ) -> Result<Arc<[Appearance]>, ReadError> {
@@ -201,10 +181,10 @@ fn predicate_of(uncertain: &UncertainClock) -> Predicate {
 
 /// The clock offsets in the journey of an id, or none if the journey is large.
 pub(crate) fn observations_by_id(
-    read: &impl ClockReader,
+    read: &impl NeighborReader,
     id: &str,
 ) -> Result<Arc<Vec<OffsetObservation>>, ReadError> {
-    if let Some(observations) = read.cached_offsets(id) {
+    if let Some(observations) = read.with_cache(|it| it.offsets.get(id).cloned()).flatten() {
         return Ok(observations);
     }
     let mut too_many = false;
@@ -217,55 +197,6 @@ pub(crate) fn observations_by_id(
         Ok(coverage.unwrap_or_default())
     })?;
     let observations = Arc::new(if too_many { Vec::new() } else { observe_offsets(collected) });
-    read.cache_offsets(id, &observations);
+    read.with_cache(|it| it.offsets.insert(id.to_owned(), observations.clone()));
     Ok(observations)
-}
-
-/// Caches the offsets of journeys until records are added or deleted. Users often open one journey
-/// after another from the same time.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct OffsetCache(Arc<Mutex<HashMap<Tenant, CachedOffsets>>>);
-
-#[derive(Debug)]
-struct CachedOffsets {
-    version: SnapshotVersion,
-    observations: HashMap<String, Arc<Vec<OffsetObservation>>>,
-}
-
-impl OffsetCache {
-    pub(crate) fn get(
-        &self,
-        tenant: &Tenant,
-        snapshot: &Snapshot,
-        id: &str,
-    ) -> Option<Arc<Vec<OffsetObservation>>> {
-        let tenants = self.0.lock();
-        tenants
-            .get(tenant)
-            .filter(|known| known.version.is_of(snapshot))?
-            .observations
-            .get(id)
-            .cloned()
-    }
-
-    pub(crate) fn insert(
-        &self,
-        tenant: &Tenant,
-        snapshot: &Snapshot,
-        id: &str,
-        observations: &Arc<Vec<OffsetObservation>>,
-    ) {
-        let mut tenants = self.0.lock();
-        // Only the offsets of one tenant are kept. Otherwise the memory would grow with the number
-        // of tenants.
-        tenants.retain(|other, cached| other == tenant && cached.version.is_of(snapshot));
-        let known = tenants.entry(tenant.clone()).or_insert_with(|| CachedOffsets {
-            version: snapshot.version(),
-            observations: HashMap::new(),
-        });
-        if known.observations.len() >= NEIGHBORS_CACHED_MAX {
-            known.observations.clear();
-        }
-        known.observations.insert(id.to_owned(), observations.clone());
-    }
 }

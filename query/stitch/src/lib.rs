@@ -49,7 +49,8 @@
 //! ```
 //!
 //! If a clock matters and is not known, the caller of [`stitch`] looks at other journeys of the
-//! same process ([`observe_offsets`]) and stitches a second time.
+//! same process ([`observe_offsets`]) and stitches a second time. For a journey without
+//! spans, it supplies a [`CallGraph`] from other requests of its kind ([`learn_call_graph`]).
 //!
 //! # Invariants
 //!
@@ -78,15 +79,17 @@ mod tests;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_model::{CanonicalId, RecordId, TraceId, UnixNanos};
+use needle_model::{CanonicalId, Log, RecordId, TraceId, UnixNanos};
 
 pub use collect::{
     CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef, RecordVisitor,
-    SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, access_lines, collect_beside,
+    SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, URL_KEYS, access_lines, collect_beside,
     collect_records, ids_of_record, is_weak, joins_nothing, low_half, request_range_of,
 };
+pub use infer::call_graph::CallGraph;
 pub use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub use infer::clock_observations::OffsetObservation;
+pub use infer::logs_alone::{ReadCallGraph, RequestKind};
 pub use outline::{JourneyOutline, JourneyReader, filled, outline, read_collected, read_copies};
 pub(crate) use report::explain_failure;
 pub use report::{NodeRecords, is_arriving};
@@ -97,7 +100,9 @@ use infer::clock_evidence::uncertain_clocks;
 use infer::clock_skew::ClockOffsets;
 use infer::orphans::{attach_enclosed_roots, place_orphans};
 use infer::related_traces::RelatedTraces;
-use infer::{access, inferred_spans, joined_ids, logs_on_spans, lost_context, missing_parents};
+use infer::{
+    access, inferred_spans, joined_ids, logs_alone, logs_on_spans, lost_context, missing_parents,
+};
 use needle_api::{Hub, Journey, JourneyHead};
 use report::{SummaryBuilder, TreeAnnotations, completeness_of, flatten};
 use tree::{NodeKind, Tree, depths, merge_duplicates};
@@ -125,12 +130,14 @@ pub struct StitchedJourney {
 
 /// Stitches the records that were collected for an id. `None` if there are none.
 ///
-/// `observations`: what other journeys show about clocks.
+/// `observations`: what other journeys show about clocks. `call_graph` is asked at most once,
+/// and only for a journey without spans whose own times leave its tree in doubt.
 pub fn stitch(
     id: &str,
     collected: &mut CollectedRecords,
     options: StitchOptions,
     observations: Arc<Vec<OffsetObservation>>,
+    call_graph: &mut ReadCallGraph<'_>,
 ) -> Option<StitchedJourney> {
     let mut spans = std::mem::take(&mut collected.spans);
     let mut logs = std::mem::take(&mut collected.logs);
@@ -149,7 +156,7 @@ pub fn stitch(
     if options.inferred {
         let is_asked = |hub: &Hub| CanonicalId::of(&hub.id) == CanonicalId::of(id);
         let is_one_request = !collected.hubs.iter().any(is_asked);
-        infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks, is_one_request);
+        infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks, is_one_request, call_graph);
     } else {
         let others = logs_on_spans::attach_by_span_id(&mut tree, logs);
         inferred_spans::add_without_inference(&mut tree, others);
@@ -158,6 +165,7 @@ pub fn stitch(
 
     let missing_parents = tree.missing.len();
     summary.count_failed_requests(&tree);
+    summary.whole_seconds.move_nodes(&mut tree);
     let (nodes, records) = flatten(tree, options.corrected);
     let (start, end) = summary.shown_range((&nodes, &records), &clocks, options.corrected);
     let annotations = TreeAnnotations::of(&nodes, &records, end.since(start));
@@ -185,10 +193,25 @@ pub fn stitch(
         pauses,
         groups,
         linked,
+        mentions: None,
         clock: clocks.into_offsets(),
     };
     let journey = Journey { head, nodes, next_cursor: None };
     Some(StitchedJourney { journey, records, uncertain_clocks })
+}
+
+/// Learns who calls whom from the log records of some requests of one kind.
+pub fn learn_call_graph(requests: &[Vec<Log>]) -> CallGraph {
+    let mut graph = CallGraph::default();
+    let mut sources = SourceInterner::default();
+    for request in requests {
+        let mut logs = Vec::from_iter(request.iter().map(|log| sources.log_header(log, None)));
+        sort_by_time(&mut [], &mut logs);
+        let mut tree = Tree::of_spans(Vec::new());
+        infer(&mut tree, logs, &[], &mut ClockOffsets::default(), true, &mut |_| None);
+        graph.add(&tree);
+    }
+    graph
 }
 
 /// For each span that [`stitch`] drops as a copy, the span that it keeps.
@@ -214,6 +237,7 @@ fn infer(
     ids_of_traces: &[(TraceId, Vec<CanonicalId>)],
     clocks: &mut ClockOffsets,
     is_one_request: bool,
+    call_graph: &mut ReadCallGraph<'_>,
 ) {
     let mut traces = RelatedTraces::of(tree, ids_of_traces);
     let mut calls = CallIndex::of(tree, &logs);
@@ -238,6 +262,11 @@ fn infer(
     place_orphans(tree, &traces, &mut calls, orphans, clocks);
     missing_parents::move_under_inferred_spans(tree, &calls);
     if is_one_request {
+        // Offsets that rest on the earlier parents no longer hold.
+        if logs_alone::move_under_callers(tree, call_graph) {
+            *clocks = clocks.estimate_again(tree);
+            clocks.apply(tree);
+        }
         joined_ids::attach_callees(tree, &calls);
         attach_enclosed_roots(tree, &calls);
     }

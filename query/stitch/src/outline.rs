@@ -13,6 +13,7 @@ use needle_model::{
 };
 use twox_hash::XxHash3_64;
 
+use crate::report::fold_copies;
 use crate::{
     CollectedRecords, LogBodies, LogHeader, NodeRecords, RecordVisitor, SpanBody, StitchOptions,
     StitchedJourney, collect_records, explain_failure, stitch,
@@ -60,7 +61,7 @@ pub fn outline(
     whole_max: usize,
 ) -> Result<Option<JourneyOutline>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
-    let stitched = stitch(id, &mut collected, options, Arc::default());
+    let stitched = stitch(id, &mut collected, options, Arc::default(), &mut |_| None);
     Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
 }
 
@@ -186,10 +187,11 @@ pub fn filled(
         let whole = |log: &LogHeader| {
             let record = text(log.record_id).map(Record::Log);
             let record = record.or_else(|| found.records.remove(&log.record_id))?;
-            Some(NodeLog { record, inferred: log.placement.inference() })
+            Some(NodeLog { record, inferred: log.placement.inference(), copies: Vec::new() })
         };
         node.logs = logs.iter().filter_map(whole).collect();
         missing += logs.len() - node.logs.len();
+        fold_copies(node);
         explain_failure(node);
     }
     if missing > 0 {

@@ -162,6 +162,7 @@ impl<'a> Waterfall<'a> {
             lines.extend(self.failure_line(row));
             has_inferred_logs |= self.add_log_lines(row, &mut lines)?;
         }
+        lines.extend(self.mention_lines());
         for line in self.foot(has_inferred_logs) {
             // Only the legend has colours, and it is short.
             let is_plain = !line.contains(['\x1b']);
@@ -373,12 +374,7 @@ impl<'a> Waterfall<'a> {
     fn add_log_lines(&self, row: &Row<'_>, lines: &mut Vec<String>) -> anyhow::Result<bool> {
         let mut has_inferred = false;
         let mut hidden = 0;
-        let formatter = RecordFormatter {
-            set_names: Vec::new(),
-            paint: self.paint,
-            highlight: None,
-            columns: self.look.is_shortened.then_some(self.look.columns),
-        };
+        let formatter = self.formatter();
         let taken = width(&row.below) + 15;
         for (index, raw) in row.node.logs.iter().enumerate() {
             let record: Record = serde_json::from_str(raw.get())?;
@@ -415,6 +411,41 @@ impl<'a> Waterfall<'a> {
             lines.push(format!("{}  {}", row.below, self.paint.on(DIM, &hidden)));
         }
         Ok(has_inferred)
+    }
+
+    fn formatter(&self) -> RecordFormatter {
+        RecordFormatter {
+            set_names: Vec::new(),
+            paint: self.paint,
+            highlight: None,
+            columns: self.look.is_shortened.then_some(self.look.columns),
+        }
+    }
+
+    /// The logs that mention an id of the journey, and are not in its tree.
+    fn mention_lines(&self) -> Vec<String> {
+        let Some(mentions) = &self.journey.mentions else { return Vec::new() };
+        let count = plural(mentions.records.len() as u64, "log");
+        let more = if mentions.has_more { "more than " } else { "" };
+        let mut lines = vec![format!("its id is also mentioned in {more}{count}:")];
+        let is_wanted = |record: &&Record| match self.look.logs {
+            Logs::All => true,
+            Logs::Errors => record.is_error(),
+            Logs::None => false,
+        };
+        for record in mentions.records.iter().filter(is_wanted) {
+            let time = record.timestamp.to_zoned(self.zone.clone()).strftime("%H:%M:%S%.3f");
+            let time = self.paint.on(DIM, &time.to_string());
+            let service = paint_service(&record.service, &visible(&record.service), self.paint);
+            let taken = width(&record.service) + 16;
+            let mut texts = self.formatter().lines(record, "", taken, false).into_iter();
+            lines.push(format!("  {time} {service} {}", texts.next().unwrap_or_default()));
+            lines.extend(texts.map(|text| format!("      {text}")));
+        }
+        if mentions.has_more {
+            lines.push(shown(&format!("  this query finds all: {}", mentions.query)));
+        }
+        lines
     }
 
     /// Why a log record without a span id is assigned to this span; only the sign if that is almost
@@ -468,6 +499,17 @@ impl<'a> Waterfall<'a> {
             lines.push(format!(
                 "not shown: {spans} of middleware or duplicate statements (--unfold)"
             ));
+        }
+        let shown_logs: usize = journey.nodes.iter().map(|node| node.logs.len()).sum();
+        let stored_logs: usize = journey.services.iter().map(|service| service.logs).sum();
+        let copies =
+            journey.nodes.iter().flat_map(|node| &node.logs).filter(|_| shown_logs < stored_logs);
+        let copies = copies.filter(|raw| {
+            serde_json::from_str(raw.get()).is_ok_and(|it: Record| !it.copies.is_empty())
+        });
+        if let count @ 1.. = copies.count() {
+            let logs = plural(count as u64, "log");
+            lines.push(format!("shown once: {logs} that came both from an SDK and from a file"));
         }
         let applied = if self.look.corrected { "applied" } else { "not applied" };
         for clock in journey.clock.iter().filter(|clock| clock.offset_ns != 0) {

@@ -173,3 +173,27 @@ fn a_later_record_moves_no_journey_out_of_a_list() {
         assert_eq!(ids, [1, 2, 3].map(|trace| TraceId([trace; 16]).to_string()));
     }
 }
+
+#[test]
+fn a_log_with_the_id_in_its_text_is_a_mention_and_leads_to_no_more_records() {
+    const ID: &str = "7c1b22d0-5e0a-4c3f-9a11-3d2f6b8e9a40";
+    const OTHER: &str = "0af76519-16cd-43dd-8448-eb211c80319c";
+    let log = |text, request| Row { span: false, trace: 0, text, request, ..span(0, 1) };
+    let store = TestStore::of(&[
+        log("paid 7c1b22d0-5e0a-4c3f-9a11-3d2f6b8e9a40", Some(ID)),
+        log("pool empty rid=7c1b22d0-5e0a-4c3f-9a11-3d2f6b8e9a40", Some(OTHER)),
+        log("unrelated", Some(OTHER)),
+    ]);
+    for _ in 0..2 {
+        let asked = JourneyRequest { id: ID.to_owned(), ..request(None) };
+        let engine = store.engine();
+        let journey =
+            store.runtime.block_on(engine.journey_with_mentions(&Tenant::default(), asked));
+        let journey = journey.unwrap().unwrap();
+        assert_eq!(journey.request_ids, [ID]);
+        let mentions = journey.head.mentions.unwrap();
+        assert_eq!((mentions.records.len(), mentions.has_more), (1, false));
+        assert_eq!(store.search(&mentions.query).records, mentions.records);
+        store.flush();
+    }
+}

@@ -52,7 +52,7 @@ pub(crate) enum Detail {
     Extent,
     /// The parents of its nodes. The time is the present one.
     Shape(UnixNanos),
-    /// Its tree by its own records: no neighbors are read for their clocks.
+    /// Its tree without the neighbors that show its clocks.
     OwnTree(UnixNanos),
     /// All that the stitcher finds.
     Tree(UnixNanos),

@@ -6,10 +6,10 @@ use needle_storage::model::{Record, RecordId};
 use needle_storage::{Coverage, ReadError, RecordPlace, Snapshot};
 
 use crate::journey;
-use crate::journey::neighbor_clocks::ClockReader;
+use crate::journey::neighbors::NeighborReader;
 
 /// What many journeys are read from.
-pub(crate) trait BulkReader: ClockReader {
+pub(crate) trait BulkReader: NeighborReader {
     fn snapshot(&self) -> &Snapshot;
     /// Records from this id on are left out.
     fn until(&self) -> RecordId;

@@ -13,6 +13,7 @@ use super::id_graph::RawIds;
 use super::load::Loader;
 use super::members::{BulkJourney, hubs_of};
 use super::reader::{BulkReader, Reading};
+use crate::journey::neighbor_calls::CallGraphs;
 use crate::journey::neighbor_clocks::{Appearance, appearances, neighbors, observations_by_id};
 use crate::limits::{BULK_APPEARANCES_MAX, NEIGHBOR_RECORDS_MAX};
 use crate::response::Node;
@@ -29,6 +30,7 @@ type Observations = HashMap<String, Arc<Vec<OffsetObservation>>, ahash::RandomSt
 pub(super) struct Stitcher {
     options: StitchOptions,
     reads_neighbors: bool,
+    calls: CallGraphs,
     /// The appearances of processes in periods that serve many journeys.
     periods: HashMap<(UncertainClock, Range<UnixNanos>), Arc<[Appearance]>>,
     appearances: usize,
@@ -37,7 +39,8 @@ pub(super) struct Stitcher {
 impl Stitcher {
     pub(super) fn new(now: UnixNanos, reads_neighbors: bool) -> Stitcher {
         let options = StitchOptions { inferred: true, corrected: false, now };
-        Stitcher { options, reads_neighbors, periods: HashMap::new(), appearances: 0 }
+        let calls = CallGraphs::default();
+        Stitcher { options, reads_neighbors, calls, periods: HashMap::new(), appearances: 0 }
     }
 
     /// Replaces the headers of each journey by its tree.
@@ -54,7 +57,8 @@ impl Stitcher {
                 continue;
             };
             let copy = self.reads_neighbors.then(|| collected.copy_for_second_pass()).flatten();
-            journey.tree = stitch(&journey.opening, &mut collected, self.options, Arc::default());
+            journey.tree =
+                self.calls.stitch(read.reader, &journey.opening, &mut collected, self.options)?;
             if let Some((copy, tree)) = copy.zip(journey.tree.as_ref()) {
                 let ids = neighbors(tree, &mut |clock, period| self.around(read, clock, period))?;
                 if !ids.is_empty() {
@@ -70,7 +74,9 @@ impl Stitcher {
                 let all: Vec<_> = ids.iter().flat_map(|id| known[id].iter().cloned()).collect();
                 if !all.is_empty() {
                     let journey = &mut journeys[*at];
-                    journey.tree = stitch(&journey.opening, collected, self.options, Arc::new(all));
+                    let offsets = Arc::new(all);
+                    journey.tree =
+                        stitch(&journey.opening, collected, self.options, offsets, &mut |_| None);
                 }
             }
         }

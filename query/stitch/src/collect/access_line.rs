@@ -14,7 +14,7 @@ use needle_model::{Attributes, UnixNanos, Value};
 use crate::peer_names::authority_of;
 
 const MILLISECOND_NS: i64 = 1_000_000;
-const SECOND_NS: i64 = 1_000_000_000;
+pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 
 const QUERY: [&str; 1] = ["url.query"];
 /// The statuses of requests that have not failed.

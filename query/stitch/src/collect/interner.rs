@@ -10,9 +10,10 @@ use needle_model::labels::LabelSource;
 use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span};
 
 use super::access_line::AccessLine;
-use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
+use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, URL_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::duplicate_statements::Text;
+use crate::peer_names::authority_of;
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]
@@ -54,7 +55,7 @@ impl Equivalent<SourceKey> for SourceKeyRef<'_> {
 
 impl SourceInterner {
     /// The header of a log record. `place` is set if the record is an outline.
-    pub(super) fn log_header(&mut self, log: &Log, place: Option<RecordPlace>) -> LogHeader {
+    pub(crate) fn log_header(&mut self, log: &Log, place: Option<RecordPlace>) -> LogHeader {
         let common = &log.common;
         let attributes = only(&common.attributes, &LOG_HEADER_KEYS);
         LogHeader {
@@ -67,8 +68,15 @@ impl SourceInterner {
             source: self.source(common, &attributes),
             attributes,
             access: AccessLine::of(common.time, &common.attributes).map(Arc::new),
+            url_host: self.url_host(&common.attributes),
             placement: LogPlacement::Named,
         }
+    }
+
+    fn url_host(&mut self, attributes: &Attributes) -> Option<Arc<str>> {
+        let mut urls = attributes.iter().filter(|(key, _)| URL_KEYS.contains(&key.as_str()));
+        let host = urls.find_map(|(_, url)| authority_of(url.as_str()?))?;
+        Some(self.name(&host.to_lowercase()))
     }
 
     /// The header of a span. `place` is set if the span is an outline.

@@ -18,7 +18,7 @@ mod second_pass;
 mod unnamed_logs;
 mod weak_ids;
 
-pub(crate) use access_line::{AccessLine, Role};
+pub(crate) use access_line::{AccessLine, Role, SECOND_NS};
 pub use closure::{
     CollectedRecords, LogBodies, RecordVisitor, collect_beside, collect_records, joins_nothing,
 };
@@ -26,7 +26,7 @@ pub(crate) use cut_traces::join_cut_traces;
 pub use id_sets::{ids_of_record, low_half};
 pub use interner::SourceInterner;
 pub(crate) use keys::{EXCEPTION_KEYS, THREAD_OR_ATTEMPT_KEYS};
-pub use keys::{LOG_KEYS, SESSION_KEYS, SPAN_KEYS};
+pub use keys::{LOG_KEYS, SESSION_KEYS, SPAN_KEYS, URL_KEYS};
 pub use record_bits::RecordBits;
 pub use record_order::RecordRef;
 pub(crate) use record_order::sort_by_time;

@@ -13,7 +13,7 @@ use needle_model::{
     StatusCode, TraceId, UnixNanos, Value,
 };
 
-use super::access_line::{AccessLine, duration_in};
+use super::access_line::{AccessLine, SECOND_NS, duration_in};
 use crate::duplicate_statements::Text;
 
 /// The fields of a span that stitching needs.
@@ -92,6 +92,8 @@ pub struct LogHeader {
     pub(crate) attributes: Attributes,
     /// The request, if the record is an access line.
     pub(crate) access: Option<Arc<AccessLine>>,
+    /// The host of the URL that it names, with its port and in lower case.
+    pub(crate) url_host: Option<Arc<str>>,
     /// How it came to its node.
     pub(crate) placement: LogPlacement,
 }
@@ -101,6 +103,11 @@ impl LogHeader {
     /// written at the end, unless it is an access line that says otherwise.
     pub fn request_range(&self) -> (UnixNanos, UnixNanos) {
         range_of(self.time, &self.attributes, self.access.as_deref())
+    }
+
+    /// Whether its time has no fraction of a second. Such a time may mean any moment of its second.
+    pub(crate) fn has_whole_second(&self) -> bool {
+        self.time.0.is_multiple_of(SECOND_NS.unsigned_abs())
     }
 
     /// Whether it is a line without a level about a request that failed with a status of 5xx.

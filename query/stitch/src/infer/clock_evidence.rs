@@ -93,8 +93,10 @@ fn in_named_callers(
             by_caller.entry((caller, process)).or_default().push(log);
         }
     }
-    let waits =
-        |caller: usize| calls.of_node(caller).is_some_and(|call| !calls.all[call].asynchronous);
+    let waits = |caller: usize| {
+        let call = calls.of_node(caller).map(|call| &calls.all[call]);
+        call.is_some_and(|call| !call.asynchronous && !call.failed)
+    };
     let observed = by_caller.iter().filter(|((caller, _), _)| waits(*caller));
     observed
         .filter_map(|((caller, (service, process)), logs)| {

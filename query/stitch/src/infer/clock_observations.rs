@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use needle_model::SpanKind;
+use needle_model::{SpanKind, StatusCode};
 
 use crate::collect::ProcessId;
 use crate::matching::OffsetBounds;
@@ -88,6 +88,14 @@ fn bounds_of(caller: &TreeNode, callee: &TreeNode) -> OffsetBounds {
     let slack_ns = callee.access.as_ref().map_or(0, |line| line.slack_ns());
     let at_least_ns = caller.start.since(callee.start).saturating_sub(slack_ns);
     let at_most_ns = caller.end.since(callee.end).saturating_add(slack_ns);
-    // A callee that worked longer than the call shows only that it did not begin earlier.
-    OffsetBounds { at_least_ns, at_most_ns: (at_most_ns >= at_least_ns).then_some(at_most_ns) }
+
+    // A callee that worked longer than the call shows only that it did not begin earlier. So does
+    // that of a failed call: a paused process serves a request long after its caller has left.
+    let is_within = at_most_ns >= at_least_ns && !has_failed(caller);
+    OffsetBounds { at_least_ns, at_most_ns: is_within.then_some(at_most_ns) }
+}
+
+fn has_failed(call: &TreeNode) -> bool {
+    call.span.as_ref().is_some_and(|span| span.status == StatusCode::ERROR)
+        || call.access.as_ref().is_some_and(|line| line.has_failed())
 }

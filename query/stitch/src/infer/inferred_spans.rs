@@ -75,7 +75,7 @@ fn shift_into_callers(
     let (mut within, mut all) = (0, 0);
     for (caller, logs) in by_caller {
         let call = calls.of_node(*caller).map(|call| &calls.all[call]);
-        let Some(call) = call.filter(|call| !call.asynchronous) else { continue };
+        let Some(call) = call.filter(|call| !call.asynchronous && !call.failed) else { continue };
         let Interval { start, end } = call.callee_interval(tree);
         let resolution_ns = resolution_ns(logs);
         for interval in logs.iter().map(|log| log_interval(log, offset_ns)) {

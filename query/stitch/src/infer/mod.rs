@@ -9,12 +9,14 @@
 //! 5. [`logs_on_spans`]: attach log records to spans of their service.
 //! 6. [`inferred_spans`]: turn the log records of services without spans into inferred spans.
 //! 7. [`orphans`]: place by time what is left.
-//! 8. [`joined_ids`]: move a callee under the caller that logged its id.
+//! 8. [`logs_alone`]: without spans, move nodes under the callers that a [`call_graph`] shows.
+//! 9. [`joined_ids`]: move a callee under the caller that logged its id.
 //!
 //! [`clock_skew`] keeps the estimated clock offsets, which all steps use and improve.
 
 pub(super) mod access;
 pub(super) mod attach;
+pub(super) mod call_graph;
 pub(super) mod calls;
 pub(super) mod clock_evidence;
 pub(super) mod clock_observations;
@@ -22,6 +24,7 @@ pub(super) mod clock_skew;
 pub(super) mod inferred_spans;
 pub(super) mod joined_ids;
 pub(super) mod log_facts;
+pub(super) mod logs_alone;
 pub(super) mod logs_on_spans;
 pub(super) mod lost_context;
 pub(super) mod missing_parents;

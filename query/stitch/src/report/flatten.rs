@@ -26,6 +26,10 @@ pub struct NodeRecords {
     pub offset_ns: i64,
     /// Whether the node is the request of an access line.
     pub is_request: bool,
+    /// Whether that is the line of a proxy, which only waits for its upstream.
+    pub is_proxy: bool,
+    /// Whether the node consists of logs, and its parent does not wait for it.
+    pub is_job: bool,
 }
 
 impl NodeRecords {
@@ -112,7 +116,15 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         }
         nodes.push(answer);
         let is_request = node.access.is_some();
-        records.push(NodeRecords { span_at, logs, offset_ns: node.offset_ns, is_request });
+        let is_proxy = is_request && node.calls_other_service;
+        records.push(NodeRecords {
+            span_at,
+            logs,
+            offset_ns: node.offset_ns,
+            is_request,
+            is_job: node.is_job,
+            is_proxy,
+        });
     }
     mark_folded(&mut nodes);
     (nodes, records)

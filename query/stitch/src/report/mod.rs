@@ -2,6 +2,7 @@
 
 mod annotations;
 mod completeness;
+mod copies;
 mod critical_path;
 mod failure;
 mod flatten;
@@ -9,10 +10,12 @@ mod folding;
 mod self_time;
 mod summary;
 mod targets;
+mod whole_seconds;
 
 pub(crate) use annotations::TreeAnnotations;
 pub(crate) use completeness::completeness_of;
 pub use completeness::is_arriving;
+pub(crate) use copies::fold_copies;
 pub(crate) use failure::explain_failure;
 pub use flatten::NodeRecords;
 pub(crate) use flatten::flatten;

@@ -7,6 +7,7 @@ use needle_api::{Hub, JourneyService, LinkedJourney, Node};
 use needle_model::{CanonicalId, StatusCode, TraceId, UnixNanos};
 
 use super::flatten::NodeRecords;
+use super::whole_seconds::WholeSeconds;
 use crate::collect::{LogHeader, RecordRef, RecordSource, SpanHeader};
 use crate::infer::clock_skew::ClockOffsets;
 use crate::tree::{FlaggedSpan, Tree, TreeNode};
@@ -22,7 +23,8 @@ pub(crate) struct SummaryBuilder {
     pub(crate) services: Vec<JourneyService>,
     /// The end of the last record.
     pub(crate) end: UnixNanos,
-    /// The time range of each service instance.
+    pub(crate) whole_seconds: WholeSeconds,
+    /// The time range of each service instance, without the logs that have whole seconds.
     ranges: HashMap<(String, Option<String>), (UnixNanos, UnixNanos)>,
 }
 
@@ -37,6 +39,7 @@ impl SummaryBuilder {
             ids_of_traces: Vec::new(),
             services: Vec::new(),
             end: RecordRef::merged(spans, logs).map(RecordRef::end).max()?,
+            whole_seconds: WholeSeconds::of(spans, logs),
             ranges: HashMap::new(),
         };
         summary.add_services(spans, logs);
@@ -59,6 +62,9 @@ impl SummaryBuilder {
             if let RecordRef::Log(log) = record {
                 self.services[number].logs += 1;
                 self.services[number].errors += usize::from(log.severity.is_error());
+                if self.whole_seconds.is_coarse(log) {
+                    continue;
+                }
             }
             let (start, end) = (record.time(), record.end());
             let range = ranges.entry(Arc::as_ptr(source)).or_insert((start, end));
@@ -182,20 +188,25 @@ impl SummaryBuilder {
             |a: (UnixNanos, UnixNanos), b: (UnixNanos, UnixNanos)| (a.0.min(b.0), a.1.max(b.1));
         let range_of =
             |node: &Node| (node.start, node.start.saturating_add_signed(node.duration_ns.max(0)));
-        if records.iter().any(|own| own.is_request) {
-            let with_logs = |(node, own): (&Node, &NodeRecords)| {
-                let times =
-                    own.moments().map(|log| log.time.saturating_add_signed(node.corrected_by_ns));
-                times.map(|time| (time, time)).fold(range_of(node), join)
-            };
-            return nodes.iter().zip(records).map(with_logs).reduce(join).unwrap_or_default();
-        }
-        let shown = self.ranges.iter().map(|((service, instance), (start, end))| {
+        let has_requests = records.iter().any(|own| own.is_request);
+        let of_instances = self.ranges.iter().filter(|_| !has_requests);
+        let of_instances = of_instances.map(|((service, instance), (start, end))| {
             let offset_ns =
                 if corrected { clocks.reported_ns(service, instance.as_ref()) } else { 0 };
             (start.saturating_add_signed(offset_ns), end.saturating_add_signed(offset_ns))
         });
+
+        // The other logs are in the ranges of their instances.
+        let mut moments = Vec::new();
+        for (node, own) in nodes.iter().zip(records) {
+            let logs = own.moments().filter(|it| has_requests || self.whole_seconds.is_coarse(it));
+            let times = logs.map(|log| self.whole_seconds.moment(log));
+            let times = times.map(|time| time.saturating_add_signed(node.corrected_by_ns));
+            moments.extend(times.map(|time| (time, time)).reduce(join));
+        }
+
         // The work of a line with a duration reaches beyond the time of the line.
-        shown.chain(nodes.iter().map(range_of)).reduce(join).unwrap_or_default()
+        let all = of_instances.chain(moments).chain(nodes.iter().map(range_of));
+        all.reduce(join).unwrap_or_default()
     }
 }

@@ -41,8 +41,8 @@ fn elsewhere() -> Vec<OffsetObservation> {
 
 fn stitched(shop: &Shop, elsewhere: Vec<OffsetObservation>) -> Journey {
     let mut collected = CollectedRecords::of(&shop.records);
-    let stitched =
-        stitch("x", &mut collected, options(), Arc::new(elsewhere)).expect("there are records");
+    let stitched = stitch("x", &mut collected, options(), Arc::new(elsewhere), &mut |_| None)
+        .expect("there are records");
     JourneyOutline::of(stitched, collected).whole(shop)
 }
 

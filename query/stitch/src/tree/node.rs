@@ -45,6 +45,8 @@ pub(crate) struct TreeNode {
     pub(crate) parent: Option<usize>,
     /// Whether it is not the callee of its parent, but was called by that callee.
     pub(crate) is_indirect: bool,
+    /// Whether it only logs, and its parent usually ends before it.
+    pub(crate) is_job: bool,
     pub(crate) logs: Vec<LogHeader>,
     pub(crate) flags: Vec<&'static str>,
     /// Why the node has this parent, if no record names the parent.
@@ -193,6 +195,7 @@ impl TreeNode {
             span: None,
             access: None,
             is_indirect: false,
+            is_job: false,
             trace_id: None,
             span_id: None,
             service: "".into(),

@@ -34,7 +34,7 @@ pub(super) async fn journey(call: Call) -> Result<String, ApiError> {
     let id = call.text("id").unwrap_or_default().to_owned();
     let (limit, cursor) = (Some(NODES_MAX), None);
     let request = JourneyRequest { id: id.clone(), inferred: true, corrected: true, limit, cursor };
-    let journey = call.within(call.engine().journey(&call.tenant, request)).await?;
+    let journey = call.within(call.engine().journey_with_mentions(&call.tenant, request)).await?;
     let journey = journey.ok_or_else(|| ApiError::UnknownId { id: id.clone() })?;
     let text = Text::new(call.web.external_url(), &journey_link(&id));
     Ok(crate::api::v1::response::blocking(move || write(&journey, text)).await)
@@ -75,7 +75,10 @@ fn write(journey: &Journey, mut text: Text) -> String {
     }
     let hubs =
         journey.hubs.iter().map(|hub| format!("{} was not followed: {}", hub.id, hub.reason));
-    text.finish(&Vec::from_iter(hubs), &(&journey.completeness).into())
+    let mentions = journey.mentions.iter().map(|it| {
+        format!("logs outside of the tree mention its id; `search` finds them with {}", it.query)
+    });
+    text.finish(&Vec::from_iter(hubs.chain(mentions)), &(&journey.completeness).into())
 }
 
 fn lines(journey: &Journey) -> Vec<Line> {

@@ -23,6 +23,7 @@ import "./journey.css";
 import { NodeSource, type LoadedJourney } from "./load";
 import { LogView } from "./LogView";
 import { buildMarks } from "./marks";
+import { Mentions } from "./Mentions";
 import type { JourneyModel } from "./model";
 import { Overview } from "./Overview";
 import { untilPause } from "./ownTime";
@@ -136,6 +137,7 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
         </div>
       )}
       {head.first_error && <FirstError error={head.first_error} onShow={showFirstError} />}
+      <Mentions head={head} model={model} onFilter={filter} />
       <TimeByService
         head={head}
         corrected={params.corrected === "true"}

@@ -4,7 +4,7 @@ import { useState } from "react";
 import type { JourneyNode, LogOrSpan } from "../api";
 import { DataBlock, DataLine } from "../components/Data";
 import { RecordFields, type Filter } from "../components/RecordFields";
-import { LevelWord } from "../components/Tags";
+import { LevelWord, ServiceName } from "../components/Tags";
 import { levelOf } from "../level";
 import { RecordLinks } from "../records/RecordLinks";
 import { shortMessage } from "../records/message";
@@ -60,9 +60,10 @@ interface OneLogProps {
   log: LogOrSpan;
   correctedBy: number;
   onFilter: Filter;
+  showsService?: boolean;
 }
 
-function OneLog({ model, log, correctedBy, onFilter }: OneLogProps) {
+export function OneLog({ model, log, correctedBy, onFilter, showsService }: OneLogProps) {
   const [open, setOpen] = useState(false);
   const instant = parseInstant(log.timestamp);
   return (
@@ -80,6 +81,7 @@ function OneLog({ model, log, correctedBy, onFilter }: OneLogProps) {
             </span>
           )}
           <LevelWord level={levelOf(log)} />
+          {showsService && <ServiceName name={log.service} />}
         </span>
         {open ? null : (
           <DataLine text={shortMessage(log)} className="block truncate font-mono text-sm" />

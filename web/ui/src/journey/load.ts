@@ -32,7 +32,7 @@ export async function* loadJourney(
       finished: false,
     };
     const whole = await skeleton(p, signal);
-    yield { head: headOf(whole), model: buildSkeleton(whole), finished: true };
+    yield { head: withMentions(headOf(whole), first), model: buildSkeleton(whole), finished: true };
   } else yield* loadPages(p, first, signal);
 }
 
@@ -48,7 +48,7 @@ async function* loadPages(
     // A server that hands out a cursor without nodes would have us ask for ever.
     const cursor = page.nodes.length === 0 ? undefined : (page.next_cursor ?? undefined);
     yield {
-      head: headOf(page),
+      head: withMentions(headOf(page), first),
       model: buildModel(nodes.slice(), originOf(page)),
       finished: cursor === undefined,
     };
@@ -71,6 +71,11 @@ function addNode(nodes: JourneyNode[], node: JourneyNode): void {
 
 function originOf(head: JourneyHead) {
   return parseInstant(head.start) ?? { seconds: 0, nanos: 0 };
+}
+
+/** Only the first page has the mentions. */
+function withMentions(head: JourneyHead, { mentions }: Journey): JourneyHead {
+  return mentions ? { ...head, mentions } : head;
 }
 
 /** Without the nodes, which would be kept as long as the head. */

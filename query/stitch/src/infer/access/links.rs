@@ -324,13 +324,24 @@ impl Pair<'_> {
     }
 }
 
-/// Whether the first span of a trace has the request of a web server's line. That server then
-/// stands in front, even if the span is longer: an application may go on after its response.
-pub(super) fn serves(span: &Party, front: &Party) -> bool {
-    span.side == Side::Span
-        && span.needs_parent
-        && front.line.is_some()
-        && is_same_request(&span.label, &front.label) == Some(true)
+/// Whether an application has served the request of a web server's line. That server then stands in
+/// front, even if the application took longer: it may go on after its response, or log late.
+pub(super) fn serves(application: &Party, front: &Party) -> bool {
+    match application.side {
+        Side::Span => {
+            application.needs_parent
+                && front.line.is_some()
+                && is_same_request(&application.label, &front.label) == Some(true)
+        }
+        // A line with an upstream has passed its request on, so the same request is its callee.
+        Side::Line(Role::Server) => {
+            front.is(Role::Proxy)
+                && front.name == application.name
+                && (front.start - application.slack..=front.end() + front.slack)
+                    .contains(&application.start)
+        }
+        _ => false,
+    }
 }
 
 /// How many milliseconds a party may seem shorter than one that it called, by rounding.

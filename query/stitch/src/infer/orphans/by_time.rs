@@ -9,7 +9,7 @@ use needle_model::TraceId;
 
 use super::orphan::{Orphan, OrphanKind};
 use super::placer::OrphanPlacer;
-use crate::collect::ServiceProcess;
+use crate::collect::{SECOND_NS, ServiceProcess};
 use crate::infer::attach::lowest_common_ancestor;
 use crate::limits::UNNAMED_CALLS_MAX;
 use crate::matching::Interval;
@@ -70,7 +70,9 @@ fn choose_parents(
     let choose = |piece: &Orphan| {
         let innermost = innermost_around(tree, &mut enclosing, piece);
         let by_duration = best_by_duration(tree, &without_calls, piece);
-        by_duration.or(innermost).or_else(|| last_root_before(tree, &all, piece))
+        let around = by_duration.or(innermost);
+        let before = around.or_else(|| last_root_before(tree, &all, piece));
+        before.or_else(|| first_in_same_second(tree, &without_calls, piece))
     };
     pieces.iter().map(choose).collect()
 }
@@ -143,6 +145,15 @@ fn last_root_before(tree: &Tree, by_start: &[usize], orphan: &Orphan) -> Option<
     let last = by_start.get(begun.checked_sub(1)?)?;
     let parent = tree.root_of(*last);
     Some(TimePlacement { parent, is_ambiguous: true, shift_ns: 0, is_within: false })
+}
+
+/// The first span that begins in the second of log records whose times have whole seconds.
+fn first_in_same_second(tree: &Tree, by_start: &[usize], orphan: &Orphan) -> Option<TimePlacement> {
+    let start = orphan.interval.start;
+    let parent = *by_start.first()?;
+    let is_coarse = !orphan.is_root() && start.0.is_multiple_of(SECOND_NS.unsigned_abs());
+    let is_within = is_coarse && tree.nodes[parent].corrected_start().since(start) < SECOND_NS;
+    is_within.then_some(TimePlacement { parent, is_ambiguous: true, shift_ns: 0, is_within })
 }
 
 /// The span that log records fill best, if the clocks of the journey are off. Their clock is moved

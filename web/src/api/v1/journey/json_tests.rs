@@ -38,6 +38,7 @@ pub(super) fn root() -> query::Node {
                 confidence: 0.5,
                 candidates: Vec::new(),
             }),
+            copies: Vec::new(),
         }],
         logs_total: 1,
         log_errors: 0,
@@ -108,6 +109,7 @@ pub(super) fn journey() -> query::Journey {
             span_id: Some(SpanId([2; 8])),
             incoming: true,
         }],
+        mentions: None,
         clock: vec![query::ClockOffset {
             service: "shop".to_owned(),
             instance: None,

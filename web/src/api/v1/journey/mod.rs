@@ -91,7 +91,7 @@ pub(crate) async fn journey(
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneyParameters>,
 ) -> Result<Response, ApiError> {
     let request = parameters.request(id.clone())?;
-    match web.within(timeout, web.engine().journey(&tenant, request)).await? {
+    match web.within(timeout, web.engine().journey_with_mentions(&tenant, request)).await? {
         Some(journey) => Ok(response::json(move || journey).await),
         None => Err(web.unknown_id(id)),
     }

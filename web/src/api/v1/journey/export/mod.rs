@@ -135,7 +135,10 @@ fn otlp_lines(journey: Journey) -> String {
     let mut records = Vec::new();
     for node in journey.nodes {
         records.extend(node.span.map(model::Record::Span));
-        records.extend(node.logs.into_iter().map(|log| log.record));
+        for log in node.logs {
+            records.push(log.record);
+            records.extend(log.copies);
+        }
     }
     // Of records with equal times, the one that arrived first comes first in a tree.
     records.sort_by_key(|record| record.common().record_id);

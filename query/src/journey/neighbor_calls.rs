@@ -1,0 +1,158 @@
+//! Reads the requests from which a journey without spans learns who calls whom.
+//!
+//! Time is divided into *blocks*. All journeys of one kind and block learn from the same requests:
+//! the first ones from just before the block on. So many journeys share one read, and the same
+//! records give the same tree, whatever was queried before.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use indexmap::IndexSet;
+use needle_storage::model::labels::{LabelSourceReader, label_keys};
+use needle_storage::model::{CanonicalId, Log, Record, Signal, UnixNanos, column};
+use needle_storage::predicate::{Comparison, Field, IdKind, Predicate};
+use needle_storage::{ColumnScan, ExcludedRecords, ReadError, Search};
+
+use super::neighbors::{NeighborReader, SampleKey};
+use crate::limits::{NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX};
+use crate::stitch::{
+    CallGraph, CollectedRecords, RequestKind, StitchOptions, StitchedJourney, is_weak,
+    learn_call_graph, stitch,
+};
+
+const SECOND_NS: i64 = 1_000_000_000;
+const BLOCK_NS: u64 = 1_024 * SECOND_NS.unsigned_abs();
+/// A sample begins so long before its block, so that the first journeys of the block have one.
+const LEAD_NS: i64 = 64 * SECOND_NS;
+/// A graph is learned from so many requests. They tell "always" from "in half of them".
+const SAMPLE_REQUESTS: usize = 16;
+/// The times in which they are looked for. The next one is used if there are too few.
+const WINDOWS_NS: [i64; 4] = [2 * SECOND_NS, 32 * SECOND_NS, 256 * SECOND_NS, 1_536 * SECOND_NS];
+/// No longer time is scanned once a service has so many logs. The kind is then rare.
+const SCANNED_LOGS_MAX: usize = 4_096;
+
+/// The call graphs that were read for some journeys.
+#[derive(Default)]
+pub(crate) struct CallGraphs(HashMap<SampleKey, Arc<CallGraph>, ahash::RandomState>);
+
+impl CallGraphs {
+    /// Stitches a journey, with the call graph of its kind if it needs one.
+    pub(crate) fn stitch(
+        &mut self,
+        read: &impl NeighborReader,
+        id: &str,
+        collected: &mut CollectedRecords,
+        options: StitchOptions,
+    ) -> Result<Option<StitchedJourney>, ReadError> {
+        let mut failure = None;
+        let stitched = stitch(id, collected, options, Arc::default(), &mut |kind| {
+            self.of(read, kind).map_err(|error| failure = Some(error)).ok()
+        });
+        failure.map_or(Ok(stitched), Err)
+    }
+
+    fn of(
+        &mut self,
+        read: &impl NeighborReader,
+        kind: &RequestKind,
+    ) -> Result<Arc<CallGraph>, ReadError> {
+        let block = UnixNanos(kind.time.0 - kind.time.0 % BLOCK_NS);
+        let key = SampleKey { service: kind.service.clone(), label: kind.label.clone(), block };
+        let cached = || read.with_cache(|it| it.call_graphs.get(&key).cloned()).flatten();
+        if let Some(graph) = self.0.get(&key).cloned().or_else(cached) {
+            return Ok(graph);
+        }
+
+        let graph = Arc::new(learn_call_graph(&logs_of(read, &sample(read, &key)?)?));
+        read.with_cache(|it| it.call_graphs.insert(key.clone(), graph.clone()));
+        if self.0.len() >= NEIGHBORS_CACHED_MAX {
+            self.0.clear();
+        }
+        self.0.insert(key, graph.clone());
+        Ok(graph)
+    }
+}
+
+/// The ids of the first requests of a kind.
+fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<CanonicalId>, ReadError> {
+    let predicate = Predicate::And(vec![
+        Predicate::Signal(Signal::Logs),
+        Predicate::compare(Field::Service, Comparison::Equal, &key.service),
+        Predicate::HasId(IdKind::Any),
+    ]);
+
+    // A service may have begun to log within the block.
+    let first = read.search(&Search {
+        predicate: predicate.clone(),
+        start: Some(key.block.saturating_add_signed(-LEAD_NS)),
+        end: Some(key.block.saturating_add_signed(2 * BLOCK_NS as i64)),
+        ascending: true,
+        after: None,
+        limit: 1,
+    })?;
+    let mut ids = IndexSet::new();
+    let Some(first) = first.records.first().map(|first| first.common().time) else {
+        return Ok(ids);
+    };
+
+    let attributes = Vec::from_iter(label_keys().filter(|_| key.label.is_some()));
+    let mut start = first;
+    let mut scanned = 0;
+    for window_ns in WINDOWS_NS {
+        let end = first.saturating_add_signed(window_ns);
+        let scan = ColumnScan {
+            predicate: &predicate,
+            start: Some(start),
+            end: Some(end),
+            columns: &[column::TIMESTAMP, column::TRACE_ID, column::REQUEST_ID],
+            attributes: &attributes,
+            also: None,
+        };
+        let mut found = Vec::new();
+        read.scan(&scan, &mut |view, rows| {
+            scanned += rows.len();
+            let labels = LabelSourceReader::new(view);
+            let is_alike = |row: &usize| {
+                key.label.is_none() || labels.get(*row).label().as_deref() == key.label.as_deref()
+            };
+            for row in rows.iter().map(|row| *row as usize).filter(is_alike) {
+                let id = view.request_id(row).and_then(CanonicalId::of).filter(|id| !is_weak(id));
+                let id = id.or_else(|| view.trace_id(row).map(CanonicalId::of_trace));
+                found.extend(id.map(|id| (view.time(row), id)));
+            }
+        })?;
+
+        // A scan has no order of its own.
+        found.sort_unstable();
+        ids.extend(found.into_iter().map(|(_, id)| id));
+        if ids.len() >= SAMPLE_REQUESTS || scanned >= SCANNED_LOGS_MAX {
+            break;
+        }
+        start = end;
+    }
+    ids.truncate(SAMPLE_REQUESTS);
+    Ok(ids)
+}
+
+/// The logs that carry each id. There are none if the requests are large.
+fn logs_of(
+    read: &impl NeighborReader,
+    ids: &IndexSet<CanonicalId>,
+) -> Result<Vec<Vec<Log>>, ReadError> {
+    if ids.is_empty() {
+        return Ok(Vec::new());
+    }
+    let terms = Vec::from_iter(ids.iter().map(CanonicalId::term));
+    let mut requests = vec![Vec::new(); ids.len()];
+    let mut take = |record, _| {
+        let Record::Log(log) = record else { return };
+        let own = log.common.request_ids.iter().filter_map(|id| CanonicalId::of(id));
+        let own = own.chain(log.common.trace_id.map(CanonicalId::of_trace));
+        if let Some(at) = own.filter_map(|id| ids.get_index_of(&id)).min() {
+            requests[at].push(log);
+        }
+    };
+    let records_max = 4 * NEIGHBOR_RECORDS_MAX;
+    let coverage = read.few_by_ids(&terms, &ExcludedRecords::nothing(), records_max, &mut take)?;
+    Ok(if coverage.is_some() { requests } else { Vec::new() })
+}

@@ -1,0 +1,162 @@
+//! Learns who calls whom from requests of one kind that have only logs.
+//!
+//! A *piece* is the work of one service for one call: an access line, or the logs of a service that
+//! writes none. In one request, a piece may lie within another one by chance, or end after its
+//! caller because its process logs late. Over many requests, only a caller is always at work when
+//! its callee begins:
+//!
+//! ```text
+//! gateway  |--------------|   |------------|   |----------------|
+//! catalog    |-------|          |---|            |-----------|
+//! booking      |---|                |-----|     |------|
+//! ```
+//!
+//! The graph compares recorded times, and no inferred parents, so errors cannot confirm each other.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use needle_model::UnixNanos;
+
+use super::log_facts::{log_interval, resolution_ns};
+use crate::collect::{Role, SECOND_NS};
+use crate::matching::Interval;
+use crate::tree::{NodeKind, Tree, TreeNode};
+
+/// Times and durations are cut to milliseconds.
+const ROUNDING_NS: i64 = 2_000_000;
+/// The cost of a request grows with the square of its pieces, so only the first ones count.
+const PIECES_MAX: usize = 48;
+/// A pair of pieces is known from so many requests.
+const REQUESTS_MIN: u32 = 5;
+
+/// How the pieces of like requests lie to each other.
+#[derive(Debug, Default)]
+pub struct CallGraph {
+    numbers: HashMap<PieceName, usize, ahash::RandomState>,
+    /// By the numbers of a possible caller and of its callee.
+    pairs: HashMap<(usize, usize), Timing, ahash::RandomState>,
+}
+
+/// What the same piece is called in each request of a kind.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct PieceName {
+    pub(super) service: Arc<str>,
+    /// The label of its access line.
+    pub(super) label: Option<Arc<str>>,
+    /// The number of earlier pieces with that service and label.
+    repetition: usize,
+}
+
+/// A node with its recorded times.
+pub(super) struct Piece {
+    pub(super) node: usize,
+    pub(super) name: PieceName,
+    pub(super) time: Interval,
+    /// Whether its line names an upstream.
+    pub(super) is_proxy: bool,
+}
+
+/// Counts the requests in which a callee lies so to a possible caller.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Timing {
+    /// The requests that have both.
+    pub(super) requests: u32,
+    /// The callee began after the caller did.
+    pub(super) began_after: u32,
+    /// It began while the caller was at work.
+    pub(super) began_during: u32,
+    /// It also ended in that time.
+    pub(super) ended_during: u32,
+    /// The caller wrote the last message before it began.
+    pub(super) followed_message: u32,
+}
+
+impl CallGraph {
+    /// Adds a request.
+    pub(crate) fn add(&mut self, tree: &Tree) {
+        let pieces = Piece::all(tree);
+        let numbers = Vec::from_iter(pieces.iter().map(|piece| {
+            let next = self.numbers.len();
+            *self.numbers.entry(piece.name.clone()).or_insert(next)
+        }));
+        for (callee, callee_number) in pieces.iter().zip(&numbers) {
+            let others = pieces.iter().zip(&numbers).filter(|(other, _)| other.node != callee.node);
+            let last_message = |piece: &Piece| piece.last_message(tree, callee.time.start);
+            let last = others.clone().filter_map(|(other, _)| last_message(other)).max();
+            for (caller, caller_number) in others {
+                let timing = self.pairs.entry((*caller_number, *callee_number)).or_default();
+                timing.requests += 1;
+                timing.began_after += u32::from(callee.begins_after(caller));
+                timing.began_during += u32::from(callee.begins_during(caller));
+                timing.ended_during += u32::from(callee.lies_within(caller));
+                timing.followed_message +=
+                    u32::from(last.is_some() && last_message(caller) == last);
+            }
+        }
+    }
+
+    /// How two pieces usually lie to each other; none if too few requests have both.
+    pub(super) fn timing(&self, caller: &Piece, callee: &Piece) -> Option<Timing> {
+        let pair = (*self.numbers.get(&caller.name)?, *self.numbers.get(&callee.name)?);
+        self.pairs.get(&pair).copied().filter(|timing| timing.requests >= REQUESTS_MIN)
+    }
+}
+
+impl Piece {
+    /// The pieces of a tree without spans, by their starts. Whole seconds show no order.
+    pub(super) fn all(tree: &Tree) -> Vec<Piece> {
+        let timed = tree.nodes.iter().enumerate().filter_map(|(at, it)| Some((time_of(it)?, at)));
+        let mut timed = Vec::from_iter(timed);
+        timed.sort_by_key(|(time, at)| (time.start, std::cmp::Reverse(time.end), *at));
+        timed.truncate(PIECES_MAX);
+
+        let mut pieces: Vec<Piece> = Vec::with_capacity(timed.len());
+        for (time, at) in timed {
+            let node = &tree.nodes[at];
+            let is_alike = |other: &&Piece| {
+                other.name.service == node.service && other.name.label.as_ref() == node.label()
+            };
+            let name = PieceName {
+                service: node.service.clone(),
+                label: node.label().cloned(),
+                repetition: pieces.iter().filter(is_alike).count(),
+            };
+            let is_proxy = node.access.as_ref().is_some_and(|line| line.role != Role::Server);
+            pieces.push(Piece { node: at, name, time, is_proxy });
+        }
+        pieces
+    }
+
+    pub(super) fn begins_after(&self, other: &Piece) -> bool {
+        other.time.start.since(self.time.start) <= ROUNDING_NS
+    }
+
+    pub(super) fn begins_during(&self, other: &Piece) -> bool {
+        self.begins_after(other) && self.time.start.since(other.time.end) <= ROUNDING_NS
+    }
+
+    /// A proxy writes its line when it has the response, which may be before its upstream logs.
+    pub(super) fn lies_within(&self, other: &Piece) -> bool {
+        let is_upstream = other.is_proxy && !self.is_proxy && self.name.label.is_some();
+        self.begins_during(other)
+            && (is_upstream || self.time.end.since(other.time.end) <= ROUNDING_NS)
+    }
+
+    /// The time of its last log up to a time that is no access line.
+    fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
+        let messages = tree.nodes[self.node].logs.iter().filter(|log| log.access.is_none());
+        messages.map(|log| log.time).filter(|time| time.since(until) <= ROUNDING_NS).max()
+    }
+}
+
+/// None if the node has no precise start.
+fn time_of(node: &TreeNode) -> Option<Interval> {
+    if let Some(line) = &node.access {
+        let is_precise = line.duration_ns.is_some() && !line.is_coarse();
+        return is_precise.then(|| Interval { start: line.start, end: line.end() });
+    }
+    let is_precise = node.node_kind == NodeKind::FromLogs && resolution_ns(&node.logs) < SECOND_NS;
+    let logs = node.logs.iter().filter(|_| is_precise);
+    logs.map(|log| log_interval(log, 0)).reduce(Interval::joined)
+}

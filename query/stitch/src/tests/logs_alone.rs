@@ -1,0 +1,153 @@
+use std::sync::Arc;
+
+use needle_api::Journey;
+use needle_model::{Record, Value};
+
+use crate::test_records::{MS, Shop, options, stitched_as};
+use crate::{CollectedRecords, JourneyOutline, learn_call_graph, stitch};
+
+/// Adds the line that an application writes at the end of a request.
+fn served(shop: &mut Shop, service: &str, path: &str, start_ms: i64, duration_ms: i64) {
+    shop.log(service, start_ms + duration_ms, "done").attribute("method", "POST");
+    shop.attribute("path", path).attribute("status", "200");
+    shop.edit(|it| it.attributes.push(("duration_ms".to_owned(), Value::Int(duration_ms))));
+}
+
+fn proxied(shop: &mut Shop, path: &str, start_ms: i64, duration_ms: i64) {
+    served(shop, "nginx", path, start_ms, duration_ms);
+    shop.attribute("upstream_addr", "10.0.0.7:80");
+}
+
+/// A request on a busy machine. `gateway` calls `stock` and `orders` at once, and logs late.
+/// `orders` sends a job to `mailer` just before it answers.
+fn request(number: i64) -> Shop {
+    let noise = |factor: i64, range: i64| number * factor % range;
+    let mut shop = Shop::default();
+    proxied(&mut shop, "/api/orders", 101, 200);
+    served(&mut shop, "gateway", "/orders", 105, 190 + noise(7, 30));
+    served(&mut shop, "stock", "/levels", 110 + noise(11, 40), 20 + noise(13, 50));
+    served(&mut shop, "orders", "/new", 110 + noise(17, 40), 175 - noise(17, 40));
+    shop.log("mailer", 275 + noise(19, 25), "job started").log("mailer", 450, "job done");
+    shop
+}
+
+/// Each service with that of its parent.
+fn callers(journey: &Journey) -> Vec<String> {
+    let service =
+        |id: &Arc<str>| &journey.nodes.iter().find(|it| it.node_id == *id).unwrap().service;
+    let calls = journey.nodes.iter().filter_map(|node| {
+        Some(format!("{} > {}", service(node.parent_node_id.as_ref()?), node.service))
+    });
+    let mut calls = Vec::from_iter(calls);
+    calls.sort();
+    calls
+}
+
+fn alone(shop: &Shop) -> Journey {
+    stitched_as(&shop.records, options(), Vec::new())
+}
+
+/// The callers in 60 requests, each stitched with the graph of the first 16.
+fn callers_with_graph(request: impl Fn(i64) -> Shop) -> Vec<Vec<String>> {
+    let logs = |shop: Shop| {
+        let logs = shop.records.into_iter().filter_map(|record| match record {
+            Record::Log(log) => Some(log),
+            Record::Span(_) => None,
+        });
+        logs.collect()
+    };
+    let graph = Arc::new(learn_call_graph(&Vec::from_iter((0..16).map(&request).map(logs))));
+    let with_graph = |shop: Shop| {
+        let mut collected = CollectedRecords::of(&shop.records);
+        let stitched =
+            stitch("x", &mut collected, options(), Arc::default(), &mut |_| Some(graph.clone()));
+        callers(&JourneyOutline::of(stitched.unwrap(), collected).whole(&shop))
+    };
+    (0..60).map(request).map(with_graph).collect()
+}
+
+#[test]
+fn requests_of_one_kind_get_one_tree_whatever_their_own_times_say() {
+    let right = ["gateway > orders", "gateway > stock", "nginx > gateway", "orders > mailer"];
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, right);
+    }
+    let wrong_alone = (0..60).map(request).filter(|shop| callers(&alone(shop)) != right).count();
+    assert!(wrong_alone > 20, "{wrong_alone}");
+}
+
+#[test]
+fn services_that_begin_together_are_nested_only_by_their_ends() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        served(&mut shop, "edge", "/api/buy", 101, 62);
+        served(&mut shop, "gateway", "/buy", 101 + number % 2, 61 - number % 2);
+        served(&mut shop, "stock", "/reserve", 106, 20 + number * 7 % 30);
+        served(&mut shop, "pay", "/charge", 107, 15 + number * 11 % 30);
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["edge > gateway", "gateway > pay", "gateway > stock"]);
+    }
+}
+
+#[test]
+fn a_proxy_stands_above_an_upstream_that_logs_a_longer_time() {
+    let mut shop = Shop::default();
+    proxied(&mut shop, "/cart", 101, 30);
+    served(&mut shop, "app", "/cart", 102, 37);
+    assert_eq!(callers(&alone(&shop)), ["nginx > app"]);
+}
+
+#[test]
+fn a_long_job_does_not_call_the_application_behind_a_proxy_with_whole_seconds() {
+    let mut shop = Shop::default();
+    proxied(&mut shop, "/reviews", 947, 53);
+    shop.log("app", 1_708, "started").log("app", 1_719, "finished");
+    shop.log("worker", 1_730, "job started").log("worker", 1_954, "job done");
+    assert_eq!(callers(&alone(&shop)), ["app > worker", "nginx > app"]);
+}
+
+#[test]
+fn a_logged_url_counts_before_times() {
+    let mut shop = Shop::default();
+    served(&mut shop, "gateway", "/cart", 101, 300);
+    served(&mut shop, "stock", "/levels", 110, 200);
+    served(&mut shop, "prices", "/quote", 120, 180);
+    assert_eq!(callers(&alone(&shop)), ["gateway > stock", "stock > prices"]);
+    shop.log("gateway", 305, "answered").attribute("url", "http://prices:8080/quote");
+    assert_eq!(callers(&alone(&shop)), ["gateway > prices", "gateway > stock"]);
+}
+
+#[test]
+fn a_time_in_whole_seconds_does_not_stretch_a_journey() {
+    for service in ["app", "audit"] {
+        let mut shop = Shop::default();
+        served(&mut shop, "edge", "/cart", 571, 20);
+        served(&mut shop, "app", "/items", 573, 15);
+        shop.log(service, 0, "cart was read");
+        let journey = alone(&shop);
+        // `app` also writes fractions, so its time is exact.
+        let expected_ms = if service == "app" { 591 } else { 20 };
+        assert_eq!(journey.duration_ns, expected_ms * MS as i64, "{service}");
+        if service == "audit" {
+            assert_eq!(callers(&journey), ["edge > app", "edge > audit"]);
+        }
+    }
+}
+
+#[test]
+fn a_log_from_an_sdk_and_from_a_file_is_shown_once() {
+    let mut shop = Shop::default();
+    for ms in [11, 12] {
+        shop.log("app", ms, "retry").edit(|common| {
+            common.scope = Arc::new(vec![("name".to_owned(), Value::String("pino".to_owned()))]);
+        });
+    }
+    for ms in [11, 13, 14] {
+        shop.log("app", ms, "retry").attribute("log.iostream", "stdout");
+    }
+    let journey = alone(&shop);
+    let logs = journey.nodes.iter().flat_map(|node| &node.logs);
+    assert_eq!(Vec::from_iter(logs.map(|log| log.copies.len())), [1, 1, 0]);
+}
