@@ -64,6 +64,8 @@ pub enum Verdict {
 /// The root cause of one incident.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cause {
+    /// Identifies it in later answers: a hash of its culprit, and of its error group or its kind.
+    pub id: String,
     /// The name of the culprit. For a customer, the `service.name` with the strongest evidence.
     pub service: String,
     /// What is at fault. Null only in the answer of an older server.

@@ -38,6 +38,9 @@ pub struct Alert {
     /// The fingerprint of its labels before a deletion has erased some of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) erased_fingerprint: Option<u64>,
+    /// The id of the last cause that a rule with `why` has found for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) cause_id: Option<String>,
     pub(super) page: AlertPage,
     /// The start of the first window.
     pub(super) page_start: UnixNanos,

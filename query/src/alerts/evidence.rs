@@ -16,6 +16,7 @@ use crate::analysis::Diagnosis;
 use crate::engine::QueryEngine;
 use crate::language::Query;
 use crate::output::plain_text::{journey_id, one_line, record_line, record_message};
+use crate::output::record_error::RecordError;
 use crate::response::{Cause, CauseField, CauseKind, SearchRequest};
 use crate::search::error_records::hash_of;
 
@@ -78,13 +79,23 @@ pub(super) async fn add(
         finding.evidence = Some(AlertEvidence {
             time,
             journey: example.or_else(|| samples.iter().find_map(journey_id)),
-            samples: samples.iter().map(|record| record_line(record, SAMPLE_BYTES_MAX)).collect(),
+            samples: samples.iter().map(sample_line).collect(),
             sample_records: samples
                 .iter()
                 .map(|it| (it.common().record_id, it.common().time))
                 .collect(),
             cause: cause.map(in_short),
         });
+    }
+}
+
+/// A record on one line. A log such as `request failed` also gets its error.
+fn sample_line(record: &Record) -> String {
+    let line = record_line(record, SAMPLE_BYTES_MAX);
+    let is_logged = matches!(record, Record::Log(_)) && record.is_error();
+    match is_logged.then(|| RecordError::of(record).reason()).flatten() {
+        Some(reason) => one_line(&format!("{line}: {reason}"), SAMPLE_BYTES_MAX),
+        None => line,
     }
 }
 

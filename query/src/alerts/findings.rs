@@ -17,6 +17,8 @@ use crate::response::{Cause, CauseKind, Completeness, CompletenessState, Culprit
 /// Stands for an empty text.
 const EMPTY: &str = "\"\"";
 const SUMMARY_BYTES_MAX: usize = 1000;
+/// A cause with a lower confidence starts no alert.
+const CONFIDENCE_MIN: f64 = 0.5;
 /// A longer query would make a link that chat programs cut.
 const ROW_QUERY_BYTES_MAX: usize = 1500;
 
@@ -151,7 +153,11 @@ impl<'a> Collector<'a> {
     }
 
     /// Adds the causes of the rule's window.
-    pub(super) fn add_causes(&mut self, causes: Vec<Cause>) {
+    pub(super) fn add_causes(&mut self, mut causes: Vec<Cause>) {
+        // Nobody is woken for what is over, or for a guess. An alert that has begun goes on.
+        let has_alert = |cause: &Cause| self.known.values().flatten().any(|id| *id == cause.id);
+        causes.retain(|it| it.ended.is_none() && it.confidence >= CONFIDENCE_MIN || has_alert(it));
+
         let rule = self.rule;
         for (cause, labels) in causes.iter().zip(labels_of_causes(rule, self.known, &causes)) {
             self.add(labels, |labels| Finding {
@@ -220,7 +226,7 @@ impl<'a> Collector<'a> {
 
 pub(super) fn known_alerts(alerts: &[Alert]) -> KnownAlerts {
     let counted = alerts.iter().filter(|alert| alert.page != AlertPage::Rules);
-    counted.map(|alert| (alert.labels.clone(), alert.summary.clone())).collect()
+    counted.map(|alert| (alert.labels.clone(), alert.cause_id.clone())).collect()
 }
 
 /// The time range of the evidence of a finding.

@@ -13,8 +13,8 @@ use crate::response::{Cause, CulpritKind};
 
 pub(super) const VALUE_BYTES_MAX: usize = 200;
 
-/// The summaries of the alerts that count towards the limit of a rule, by their labels.
-pub(super) type KnownAlerts = BTreeMap<Labels, String>;
+/// The alerts that count towards the limit of a rule: their labels, and the ids of their causes.
+pub(super) type KnownAlerts = BTreeMap<Labels, Option<String>>;
 
 /// The labels of a rule, with those of some groups.
 pub(super) fn labels_of<'t>(
@@ -68,18 +68,18 @@ pub(super) fn labels_of_causes(rule: &Rule, known: &KnownAlerts, causes: &[Cause
     let mut by_age = Vec::from_iter(0..causes.len());
     by_age.sort_by_key(|at| (causes[*at].began, &causes[*at].operation));
 
-    // A cause has no id, so an alert goes on with the cause whose summary is most like its own.
+    // An alert goes on with its own cause, or else with the oldest other one that fits its labels.
     let mut pairs = Vec::new();
-    for (labels, summary) in known {
+    for (labels, cause_id) in known {
         let mut unnumbered = labels.clone();
         unnumbered.remove(number_name);
         for &at in &by_age {
             if unnumbered == choices[at].short || unnumbered == choices[at].long {
-                pairs.push((similarity(summary, &causes[at].summary), at, labels));
+                pairs.push((cause_id.as_ref() != Some(&causes[at].id), at, labels));
             }
         }
     }
-    pairs.sort_by(|one, other| other.0.total_cmp(&one.0));
+    pairs.sort_by_key(|(is_other, ..)| *is_other);
     let mut chosen = vec![None; causes.len()];
     let mut taken = HashSet::new();
     for (_, at, labels) in pairs {
@@ -110,12 +110,4 @@ pub(super) fn routing_labels(cause: &Cause) -> Labels {
         return Labels::new();
     }
     Labels::from([("affected_service".to_owned(), label_value(affected))])
-}
-
-/// The share of their words that two summaries have in common. Figures change, and do not count.
-fn similarity(one: &str, other: &str) -> f64 {
-    let is_word = |word: &&str| !word.starts_with(|first: char| first.is_ascii_digit());
-    let [one, other] =
-        [one, other].map(|text| HashSet::<&str>::from_iter(text.split(' ').filter(is_word)));
-    one.intersection(&other).count() as f64 / one.union(&other).count().max(1) as f64
 }

@@ -82,6 +82,7 @@ impl RuleState {
                 alert.routing_labels = finding.cause.iter().flat_map(routing_labels).collect();
             }
             alert.erased_fingerprint = None;
+            alert.cause_id = finding.cause.map(|cause| cause.id);
             let had_cause = alert.cause().is_some();
             alert.evidence = finding.evidence.or(alert.evidence);
             if alert.is_firing() && !had_cause && alert.cause().is_some() {
@@ -171,6 +172,7 @@ fn pending(rule: &Rule, finding: &Finding, time: UnixNanos) -> Alert {
         evidence: None,
         unsent: BTreeSet::new(),
         erased_fingerprint: None,
+        cause_id: None,
         page: finding.page.clone(),
         page_start: rule.window_at(time).start,
     }

@@ -288,8 +288,28 @@ fn each_cause_of_one_operation_keeps_its_alert_while_the_others_end() {
             let verb = |alert: &Alert| alert.summary.split(' ').nth(1).map(str::to_owned);
             BTreeSet::from_iter(state.alerts.iter().map(|it| (it.labels.clone(), verb(it))))
         });
-        assert_eq!((first.len(), later.len()), (3, 2), "{first:#?} {later:#?}");
-        assert!(later.is_subset(&first), "{first:#?} {later:#?}");
+        // The skipped step is doubtful while a worse cause lasts, so its alert may begin later.
+        let ended = ["fails", "makes", "skips"][ends.iter().position(|end| *end == 95.0).unwrap()];
+        let lasting = Vec::from_iter(first.iter().filter(|(_, it)| it.as_deref() != Some(ended)));
+        assert!(first.len() >= 2, "{first:#?}");
+        assert!(lasting.iter().all(|alert| later.contains(*alert)), "{first:#?} {later:#?}");
+        assert!(later.iter().all(|(_, verb)| verb.as_deref() != Some(ended)), "{later:#?}");
+    }
+}
+
+#[test]
+fn a_cause_that_has_ended_starts_no_alert() {
+    let faults = |it: &mut Fate| {
+        if (90.0..93.0).contains(&it.minute) {
+            it.of("cart").status = Some(500);
+        }
+    };
+    let store = TestStore::of_records(&shop::records(1, &|_| 30.0, &faults));
+    let rule = rule("", "why = true\nwindow = '10m'");
+    for (minute, alerts) in [(92.5, 1), (97.0, 0)] {
+        let mut state = RuleState::new(&rule);
+        step(&store, &rule, &mut state, at_minute(minute));
+        assert_eq!(state.alerts.len(), alerts, "{minute}");
     }
 }
 

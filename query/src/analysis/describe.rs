@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twox_hash::XxHash3_64;
+
 use super::causes::{self, Call, Finding, Incident, Measure, Name, Point, Symptom, Timeline};
 use super::error_text;
 use super::evidence::Piece;
@@ -31,11 +33,17 @@ pub(super) fn cause(
     };
     let mut summary = sentences::cause(timeline, incident, kind, &sentence(first));
     // The strongest evidence need not be that of the worst symptom.
-    let error = incident.own().find(|finding| finding.failure(timeline).is_some());
+    let errors = incident.findings.iter().filter_map(|it| Some((it, it.failure(timeline)?)));
+    let is_own = |finding: &Finding| finding.blame.culprit == first.blame.culprit;
+    let errors = errors.filter(|(finding, failure)| is_own(finding) || failure.has_text);
+    let error = errors.min_by_key(|(_, failure)| !failure.has_text).map(|(finding, _)| finding);
     let silence = incident.own().find(|finding| finding.is_silence());
     let work = incident.own().find(|finding| finding.measure() == Some(Measure::OwnTime));
-    let others =
-        [work, error, silence].into_iter().flatten().filter(|other| !std::ptr::eq(*other, first));
+    let queue = incident.own().find(|finding| matches!(finding.measure(), Some(Measure::Queue(_))));
+    let others = [work, queue, error, silence]
+        .into_iter()
+        .flatten()
+        .filter(|other| !std::ptr::eq(*other, first));
     summary.extend(others.map(|other| format!(" {}", sentence(other))));
     let summary_of = |piece: &Piece<'_>| match piece.finding {
         Some(finding) => sentence(finding),
@@ -49,6 +57,7 @@ pub(super) fn cause(
     let baseline = timeline.period_of(&first.rise.baseline);
     let mut seen = incident.hurt.values().map(|hurt| &hurt.point).chain(&first.spared);
     Cause {
+        id: id(timeline, first),
         service: text(service),
         culprit: Some(culprit(timeline, incident, first.blame.culprit)),
         operation: Some(first.operation)
@@ -79,6 +88,21 @@ pub(super) fn cause(
         comparison: pieces[0].counted.comparison.clone(),
         evidence,
     }
+}
+
+/// A hash of what stays the same while an incident lasts: its culprit, and its error group or else
+/// its kind of symptom.
+fn id(timeline: &Timeline, first: &Finding) -> String {
+    let symptom = match first.symptom {
+        Symptom::Errors { group, .. } => timeline.names.text(group.unwrap_or_default()),
+        Symptom::Slow { .. } if first.adds_calls() => "added calls",
+        Symptom::Slow { .. } => "delay",
+        Symptom::MissingStep { .. } => "missing step",
+        Symptom::Unanswered | Symptom::Silent { .. } => "silence",
+        Symptom::Surge { .. } => "surge",
+    };
+    let text = format!("{}\n{symptom}", timeline.names.text(first.blame.culprit.name()));
+    format!("{:016x}", XxHash3_64::oneshot(text.as_bytes()))
 }
 
 /// The evidence of an incident. Pieces with the same query become one.

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use needle_storage::model::conventions::{
     CUSTOMER, DATABASE_SYSTEM, EXCEPTION_MESSAGE, EXCEPTION_TYPE, HOST, INSTANCE, MACHINE, POD,
-    STATEMENT, STATUS, VERSION, ZONE,
+    STACK_TRACE, STATEMENT, STATUS, VERSION, ZONE,
 };
 use needle_storage::model::labels::{LabelSource, LabelSourceReader};
 use needle_storage::model::{
@@ -14,8 +14,10 @@ use needle_storage::model::{
 };
 
 use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
-use super::error_text;
-use crate::journey::first_error;
+use super::error_text::{self, Address};
+use crate::output::record_error::RecordError;
+use crate::stitch::URL_KEYS;
+use crate::stitch::peer_names::authority_of;
 
 pub(super) const COLUMNS: [&str; 11] = [
     column::RECORD_ID,
@@ -67,10 +69,11 @@ static ROLES: LazyLock<Vec<(&str, Role, usize)>> = LazyLock::new(|| {
     roles
 });
 pub(super) static ATTRIBUTES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    let others = [EXCEPTION_TYPE, EXCEPTION_MESSAGE, DATABASE_SYSTEM, STATEMENT];
+    let others = [EXCEPTION_TYPE, EXCEPTION_MESSAGE, STACK_TRACE, DATABASE_SYSTEM, STATEMENT];
     let mut keys = Vec::from_iter(
         ROLES.iter().map(|(key, ..)| *key).chain(others.into_iter().flat_map(|it| it.keys())),
     );
+    keys.extend(URL_KEYS);
     keys.sort_unstable();
     keys.dedup();
     keys
@@ -216,33 +219,31 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
-        let mut failure = |kind, sign, text: Option<&str>| {
-            let log = (sign == FailureSign::Level).then(|| view.record(row));
-            let reason = log.as_ref().and_then(error_text::reason);
-            let texts = || text.into_iter().chain(reason);
-            let lower = Vec::from_iter(texts()).join(" ").to_lowercase();
-            let statements = Vec::from_iter(texts().map(|text| names.statement(text)));
-            let statement = Vec::from_iter(statements.iter().map(|it| names.text(*it))).join(" ");
-            let host = texts().filter(|_| log.is_some()).find_map(error_text::host);
-            let of_code =
-                code.filter(|_| kind != FailureKind::Logged).map(|code| format!("HTTP {code}"));
-            Failure {
-                statement: names.of(&statement).or(names.of(&of_code.unwrap_or_default())),
-                reason: reason.map_or(Name::NONE, |reason| names.statement(reason)),
-                host: names.of(host.unwrap_or_default()),
+        let mut failure = |kind, sign| {
+            let of_code = code.filter(|_| kind != FailureKind::Logged);
+            let statement =
+                names.of(&of_code.map(|code| format!("HTTP {code}")).unwrap_or_default());
+            let mut failure = Failure {
+                group: statement,
+                statement,
+                has_text: false,
+                reason: Name::NONE,
+                address: Name::NONE,
+                url_path: Name::NONE,
                 kind,
                 sign,
                 code,
-                is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code))
-                    || error_text::mentions_overload(&lower),
+                is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code)),
                 is_fatal: false,
                 is_new: self.new_errors.contains(&view.record_id(row)),
                 record: (view.record_id(row), view.time(row)),
                 is_match,
+            };
+            if !matches!(sign, FailureSign::Code(_)) {
+                add_texts(&mut failure, &view.record(row), names);
             }
+            failure
         };
-        let text =
-            || view.message(row).map(String::from).or_else(|| first_error::text(&view.record(row)));
         let of_code =
             code.map(|code| if code < 500 { FailureKind::Rejected } else { FailureKind::Status });
         let has_error = match view.signal {
@@ -250,22 +251,53 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             Signal::Spans => view.events_json(row).is_some_and(|it| it.contains("\"exception\"")),
         };
         match view.status(row) {
-            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => (
-                Some(failure(FailureKind::Status, FailureSign::SpanStatus, text().as_deref())),
-                None,
-            ),
+            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => {
+                (Some(failure(FailureKind::Status, FailureSign::SpanStatus)), None)
+            }
             Some(StatusCode::OK) => (None, None),
             _ => {
-                let by_code = of_code
-                    .zip(code)
-                    .map(|(kind, code)| failure(kind, FailureSign::Code(code), None));
+                let by_code =
+                    of_code.zip(code).map(|(kind, code)| failure(kind, FailureSign::Code(code)));
                 let sign = match view.signal {
                     Signal::Logs => FailureSign::Level,
                     Signal::Spans => FailureSign::Exception,
                 };
-                (by_code, has_error.then(|| failure(FailureKind::Logged, sign, text().as_deref())))
+                (by_code, has_error.then(|| failure(FailureKind::Logged, sign)))
             }
         }
+    }
+}
+
+/// Adds what a record says about its error.
+fn add_texts(failure: &mut Failure, record: &Record, names: &mut Names) {
+    let error = RecordError::of(record);
+    let reason = error.reason().filter(|_| matches!(record, Record::Log(_)));
+    let texts = || [error.message()].into_iter().chain(reason.as_deref());
+    let statements = Vec::from_iter(texts().map(|text| names.statement(text)));
+    let statement = Vec::from_iter(statements.iter().map(|it| names.text(*it))).join(" ");
+    if statement.trim().is_empty() {
+        return;
+    }
+    failure.has_text = true;
+    failure.group = names.of(&error.group());
+    failure.statement = names.of(statement.trim());
+    failure.reason = statements.get(1).copied().unwrap_or_default();
+    let lowercase = Vec::from_iter(texts()).join(" ").to_lowercase();
+    failure.is_overload |= error_text::mentions_overload(&lowercase);
+
+    // The error of a client often has only the resolved address, and an attribute has the name.
+    let in_text = texts().find_map(Address::in_error);
+    let is_of_call = error_text::is_unanswered(&lowercase)
+        || reason.as_ref().is_some_and(|it| error_text::mentions_call(&it.to_lowercase()));
+    let urls = record.common().attributes.iter().filter(|(key, _)| URL_KEYS.contains(&&**key));
+    let url = urls.filter_map(|(_, url)| url.as_str()).find_map(|it| Some((it, authority_of(it)?)));
+    let is_wanted = is_of_call && in_text.is_none_or(Address::is_numeric);
+    match url.filter(|_| is_wanted && matches!(record, Record::Log(_))) {
+        Some((url, authority)) => {
+            failure.address = names.address(authority);
+            failure.url_path = names.operation(url.split_once(authority).unwrap_or_default().1);
+        }
+        None => failure.address = in_text.map_or(Name::NONE, |it| names.address(&it.to_string())),
     }
 }
 

@@ -14,7 +14,8 @@
 //! 2. [`read`] chooses the requests for that, and [`slices`] of usual ones if the times are large.
 //! 3. [`requests`] stitches them, and adds what the [`details`] of their records say.
 //! 4. [`causes`] finds the incidents and their culprits. The store confirms each [`silence`].
-//! 5. [`evidence`] writes a query for each finding and counts it, which gives the [`totals`].
+//! 5. [`evidence`] writes a query for each finding and counts it, which gives the [`totals`]. A
+//!    finding whose query finds nothing is dropped.
 //! 6. [`describe`] words each cause, and [`fields`] finds what sets its requests apart.
 //!
 //! The answer depends on the records and the times alone: no seed, and no order of a hash table.
@@ -78,13 +79,24 @@ pub(crate) fn why(
     let read::Sample { timeline, mut coverage, is_cut } = read::sample(source, periods)?;
     let comparisons = timeline.comparisons();
     let mut confirm = |finding| silence::checked(source, &timeline, finding, &mut coverage);
-    let incidents = causes::incidents(&timeline, &comparisons, &mut confirm)?;
+    let mut incidents = causes::incidents(&timeline, &comparisons, &mut confirm)?;
     let mut answer = WhyAnswer::default();
     let mut effects = Vec::new();
     let counter = evidence::EvidenceCounter::new(source, &timeline);
-    for incident in &incidents {
-        let examples = fields::examples(source.reader, &timeline, incident, &mut coverage)?;
+    while let Some(incident) = incidents.get(answer.causes.len()) {
         let pieces = evidence::pieces(&counter, incident, &mut coverage)?;
+
+        // What is left without a refuted finding may be another incident, or none.
+        let mut of_findings = pieces.iter().filter(|piece| piece.finding.is_some());
+        if let Some(refuted) = of_findings.position(evidence::Piece::is_refuted) {
+            let mut open = incidents.split_off(answer.causes.len());
+            open[0].findings.remove(refuted);
+            let score_max = answer.causes.last().map_or(f64::INFINITY, |last| last.score);
+            incidents.extend(causes::joined_again(&timeline, open, score_max));
+            continue;
+        }
+
+        let examples = fields::examples(source.reader, &timeline, incident, &mut coverage)?;
         let totals = totals::Totals::of(&timeline, incident, &pieces);
         let mut cause = describe::cause(&timeline, incident, &examples, &pieces, &totals);
         effects.push(Effects {

@@ -252,6 +252,8 @@ fn request_node(
         kind: node.kind,
         time: start..start.saturating_add(node.duration_ns.max(0)),
         is_missing: node.missing,
+        is_proxy: records.is_proxy,
+        is_job: records.is_job,
         is_span: node.is_span,
         record,
         is_match: own.is_match,

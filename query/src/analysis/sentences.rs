@@ -8,13 +8,12 @@ use needle_storage::short_message;
 use super::causes::{
     Blame, Culprit, FailureKind, Finding, Incident, Measure, Name, Party, Step, Symptom, Timeline,
 };
-use super::error_text;
-use crate::journey::first_error;
 use crate::output::human_duration::human_duration;
+use crate::output::record_error::RecordError;
 use crate::response::CauseKind;
 
 /// A sentence quotes so many characters of a message.
-const QUOTED_CHARS_MAX: usize = 160;
+const QUOTED_CHARS_MAX: usize = 240;
 
 /// The summary of a cause. `first` is the sentence of its first finding.
 pub(super) fn cause(
@@ -172,16 +171,9 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
         Symptom::Slow { measure, usual, now, .. } => {
             format!("{}, in {share} of {unit}.", slow(timeline, finding, measure, [now, usual]))
         }
-        Symptom::Errors { kind, statement } => {
-            let statement = statement.map(|it| timeline.names.text(it));
-            let code =
-                statement.filter(|it| it.starts_with("HTTP ") && it.len() == 8).map(str::to_owned);
-            let message = code.or_else(|| {
-                let message = short_message(example?.common(), &first_error::text(example?)?);
-                let reason = error_text::reason(example?).map(|reason| format!(": {reason}"));
-                Some(quoted(&(message + &reason.unwrap_or_default())))
-            });
-            let lead = if statement.is_some() { ":" } else { ", for example:" };
+        Symptom::Errors { kind, group } => {
+            let message = error(timeline, finding, example);
+            let lead = if group.is_some() { ":" } else { ", for example:" };
             let message = message.map_or(".".to_owned(), |message| format!("{lead} {message}."));
             format!("{} {shares}{message}", fails(timeline, finding, kind))
         }
@@ -214,6 +206,26 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
             format!("{service} gets {factor:.0} times its usual requests.")
         }
     }
+}
+
+/// Quotes the error of a finding, or else names its status.
+fn error(timeline: &Timeline, finding: &Finding, example: Option<&Record>) -> Option<String> {
+    let failure = finding.failure(timeline)?;
+    if !failure.has_text {
+        return failure.group.is_some().then(|| timeline.names.text(failure.group).to_owned());
+    }
+    let error = RecordError::of(example?);
+    let message = short_message(example?.common(), error.message());
+    let reason = error.reason().filter(|_| matches!(example, Some(Record::Log(_))));
+    let reason = reason.map(|reason| format!(": {reason}"));
+    let text = quoted(&(message + &reason.unwrap_or_default()));
+
+    // A database says that it has waited too long, but not for which statement.
+    let call = finding.rise.hurt.last().and_then(|point| timeline.call(point));
+    let statement =
+        call.map(|call| call.statement).filter(|it| it.is_some() && failure.is_overload);
+    let statement = statement.map(|it| format!(", in {}", quoted(timeline.names.text(it))));
+    Some(text + &statement.unwrap_or_default())
 }
 
 /// The subject and the verb of the sentence of an error.
@@ -313,11 +325,17 @@ pub(super) fn service_name(timeline: &Timeline, service: Name) -> &str {
     if service.is_some() { timeline.names.text(service) } else { "A service without a name" }
 }
 
-/// The beginning of the first line of a text, in quotes.
+/// The first line of a text, in quotes. A long one keeps its end, where Go puts the reason.
 pub(super) fn quoted(text: &str) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
-    let cut: String = line.chars().take(QUOTED_CHARS_MAX).collect();
-    format!("\"{cut}{}\"", if cut.len() < text.trim().len() { "…" } else { "" })
+    let more = if line.len() < text.trim().len() { "…" } else { "" };
+    let count = line.chars().count();
+    if count <= QUOTED_CHARS_MAX {
+        return format!("\"{line}{more}\"");
+    }
+    let start = String::from_iter(line.chars().take(QUOTED_CHARS_MAX / 2));
+    let end = String::from_iter(line.chars().skip(count - QUOTED_CHARS_MAX / 2));
+    format!("\"{start}…{end}{more}\"")
 }
 
 pub(super) fn percent(share: f64) -> String {

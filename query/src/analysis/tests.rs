@@ -277,14 +277,14 @@ fn a_skipped_step_is_a_cause_and_a_renamed_one_is_not() {
 }
 
 #[test]
-fn two_faults_at_once_are_two_causes_and_the_worse_comes_first() {
+fn two_faults_at_once_are_two_causes_and_failures_come_first() {
     let case = Case::of(|fate| {
         if fate.minute > 90.0 {
             fate.of("web").own_ms += 800.0;
             fate.of("cart").status = Some(500).filter(|_| fate.lot < 0.15);
         }
     });
-    assert_eq!(named(&case.why()), [("web", CauseKind::Slow), ("cart", CauseKind::Errors)]);
+    assert_eq!(named(&case.why()), [("cart", CauseKind::Errors), ("web", CauseKind::Slow)]);
 }
 
 #[test]

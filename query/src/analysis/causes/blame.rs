@@ -264,10 +264,7 @@ impl Question<'_> {
         let is_rejection = self.failure()?.is_rejection();
         // Another error in the work of the same service may have another culprit.
         let is_own_work = self.side == Side::Work && series.service == self.finding.service;
-        let message = match self.finding.symptom {
-            Symptom::Errors { statement, .. } if is_own_work => statement,
-            _ => None,
-        };
+        let message = self.finding.statement(self.timeline).filter(|_| is_own_work);
         let names = &self.timeline.names;
         is_alike.then_some(Box::new(move |point| {
             let mut failures = self.timeline.failures(point).iter();

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use super::names::{Name, Names};
 use super::request::{Failure, FailureKind, Request, Visit};
-use crate::analysis::error_text;
+use crate::analysis::error_text::{self, Address};
 use crate::response::TargetKind;
 
 /// A call has a usual callee if this service has answered so many, and nearly all answered ones.
@@ -27,7 +27,7 @@ enum Way {
     Span(Name, Name),
     /// By any span with this target. A call that fails early may have another label.
     Target(Name),
-    /// Without a span, for a request with this operation.
+    /// Without a span, for a request with this operation, or with any.
     Proxy(Name),
 }
 
@@ -39,8 +39,8 @@ pub(super) fn complete(requests: &mut [Request], hosts: &Hosts, names: &Names) {
     let answers = Answers::of(requests);
     let callees = answers.callees_by_name(names);
     let callee_of = |caller: Name, failure: &Failure| {
-        if failure.host.is_some() {
-            return hosts.get(&failure.host).copied();
+        if failure.address.is_some() && !Address::of(names.text(failure.address)).is_numeric() {
+            return hosts.get(&failure.address).copied();
         }
         let mut words = error_text::words_of_failed_call(names.text(failure.statement));
         words.find_map(|word| callees.get(&(caller, word)).copied())
@@ -70,7 +70,7 @@ pub(super) fn services_of_hosts(names: &Names, requests: &[Request]) -> Hosts {
         Some((target, *service))
     };
     let logged =
-        visits().flat_map(|visit| &visit.failures).map(|it| it.host).filter(|it| it.is_some());
+        visits().flat_map(|visit| &visit.failures).map(|it| it.address).filter(|it| it.is_some());
     endpoints.map(|call| call.target).chain(logged).filter_map(service_of).collect()
 }
 
@@ -104,9 +104,10 @@ impl Answers {
                 let Some(caller) = visit.caller.map(|at| &request.visits[at as usize]) else {
                     continue;
                 };
-                let ways: &[Way] = match visit.call {
+                let ways: &[Way] = match visit.call.filter(|_| caller.is_span) {
                     Some(call) => &[Way::Span(call.name, call.target), Way::Target(call.target)],
-                    None => &[Way::Proxy(caller.operation)],
+                    None if !caller.operation.is_some() => &[Way::Proxy(Name::NONE)],
+                    None => &[Way::Proxy(caller.operation), Way::Proxy(Name::NONE)],
                 };
                 for way in ways {
                     *answers
@@ -167,7 +168,9 @@ impl Answers {
             if let Some(failure) =
                 proxy.failures.iter().find(is_of_upstream).filter(|_| !proxy.is_span)
                 && let Some(callee) =
-                    self.usual_callee(proxy.service, &[Way::Proxy(proxy.operation)])
+                    [proxy.operation, Name::NONE].into_iter().find_map(|operation| {
+                        self.usual_callee(proxy.service, &[Way::Proxy(operation)])
+                    })
                 && request.visits.iter().all(|visit| visit.caller != Some(at))
             {
                 unanswered.push(Visit {

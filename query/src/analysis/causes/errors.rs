@@ -47,7 +47,7 @@ struct Outcomes {
 enum Mark {
     Failure {
         kind: FailureKind,
-        statement: Name,
+        group: Name,
         is_harmless: bool,
     },
     /// Any failure that is not harmless.
@@ -122,7 +122,7 @@ fn narrowest(mut findings: Vec<Finding>) -> Vec<Finding> {
 
 fn mark_of(failure: &Failure) -> Mark {
     let is_harmless = failure.is_rejection() && !failure.is_fatal;
-    Mark::Failure { kind: failure.kind, statement: failure.statement, is_harmless }
+    Mark::Failure { kind: failure.kind, group: failure.group, is_harmless }
 }
 
 fn outcomes(timeline: &Timeline) -> ByKey<(Name, Scope), Outcomes> {
@@ -169,10 +169,8 @@ impl Tester<'_> {
         let last = timeline.failures(points.last()?).first();
         let symptom = match mark {
             Mark::Unanswered => Symptom::Unanswered,
-            Mark::Failure { kind, statement, .. } => {
-                Symptom::Errors { kind, statement: Some(statement) }
-            }
-            Mark::Any => Symptom::Errors { kind: last?.kind, statement: None },
+            Mark::Failure { kind, group, .. } => Symptom::Errors { kind, group: Some(group) },
+            Mark::Any => Symptom::Errors { kind: last?.kind, group: None },
         };
         let floor = match (mark, scope) {
             (Mark::Unanswered, _) => UNANSWERED,
@@ -209,7 +207,9 @@ impl Tester<'_> {
 /// scanner does.
 fn is_stray_traffic(timeline: &Timeline, rise: &Rise) -> bool {
     let is_stray = |point: &Point| {
-        point.visit == 0
+        // A proxy passes the response on.
+        !timeline.request(point).visits[0].has_broken
+            && timeline.request(point).visits[0].has_failed
             && point.call.is_none()
             && timeline.failures(point).iter().all(|it| it.code == Some(NOT_FOUND))
     };
@@ -261,8 +261,7 @@ fn rare(
                 baseline: first.baseline.clone(),
                 ..Rise::default()
             };
-            let symptom =
-                Symptom::Errors { kind: failure.kind, statement: Some(failure.statement) };
+            let symptom = Symptom::Errors { kind: failure.kind, group: Some(failure.group) };
             let finding = Finding::of((*service, Name::NONE), symptom, &marks, rise, 0.0);
             findings.push(Finding { is_rare: true, ..finding });
         }

@@ -41,8 +41,8 @@ pub(crate) enum Symptom {
     /// A measure is above a limit. `usual` and `now` are medians. The value of a hurt point is its
     /// lost time.
     Slow { measure: Measure, level: Level, limit: i64, usual: i64, now: i64 },
-    /// Without a statement, different errors have risen together.
-    Errors { kind: FailureKind, statement: Option<Name> },
+    /// Without a group, different errors have risen together.
+    Errors { kind: FailureKind, group: Option<Name> },
     /// Calls to the service leave no record in it.
     Unanswered,
     /// Visits lack a step that they always had `beside` another one. It may be a `callee`, which
@@ -205,10 +205,15 @@ impl Finding {
         timeline: &'t Timeline,
         point: &Point,
     ) -> Option<&'t Failure> {
-        let Symptom::Errors { kind, statement } = self.symptom else { return None };
-        let is_it =
-            |it: &&Failure| it.kind == kind && statement.is_none_or(|own| it.statement == own);
+        let Symptom::Errors { kind, group } = self.symptom else { return None };
+        let is_it = |it: &&Failure| it.kind == kind && group.is_none_or(|own| it.group == own);
         timeline.failures(point).iter().find(is_it)
+    }
+
+    /// The first words of its errors, if they are of one group.
+    pub(crate) fn statement(&self, timeline: &Timeline) -> Option<Name> {
+        let has_group = matches!(self.symptom, Symptom::Errors { group: Some(_), .. });
+        self.failure(timeline).filter(|_| has_group).map(|failure| failure.statement)
     }
 
     pub(crate) fn is_silence(&self) -> bool {

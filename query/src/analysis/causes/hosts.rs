@@ -1,39 +1,39 @@
-//! Blames the host that the errors of a service name, if that service only logs. Its calls have no
-//! rows, so they have no labels either.
+//! Blames the address that the errors of a service name. A call that has no span has no row, so no
+//! label stands for its target.
 
 use super::finding::{Blame, Culprit, Finding};
 use super::names::Name;
+use super::request::Call;
 use super::timeline::{Point, Timeline};
+use crate::analysis::error_text::Address;
 
 /// The fault of a service that only logs may be in a call that it does not log.
 const LOGGED_PROBABILITY_MAX: f64 = 0.85;
 
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
-    let culprits = Vec::from_iter(findings.iter().map(|finding| finding.blame.culprit));
+    let addresses = Vec::from_iter(findings.iter().map(|it| named_address(timeline, it)));
     let mut blamed = Vec::new();
-    for finding in findings {
-        let own = Culprit::Service(finding.service);
+    for (finding, address) in findings.iter_mut().zip(&addresses) {
+        let Blame { culprit, version, instance, .. } = finding.blame;
+        if culprit != Culprit::Service(finding.service) || version.or(instance).is_some() {
+            continue;
+        }
         let only_logs = |point: &Point| {
             let visit = timeline.visit(point);
             !visit.is_span && !visit.is_unanswered
         };
-        let Blame { culprit, version, instance, .. } = finding.blame;
-        if culprit != own
-            || version.or(instance).is_some()
-            || !finding.rise.hurt.iter().all(only_logs)
-        {
-            continue;
+        if finding.rise.hurt.iter().all(only_logs) {
+            finding.blame.probability = finding.blame.probability.min(LOGGED_PROBABILITY_MAX);
         }
-        finding.blame.probability = finding.blame.probability.min(LOGGED_PROBABILITY_MAX);
-        let Some(host) = named_host(timeline, finding) else { continue };
-        // The spans of other users show whether a target works for them.
-        let culprit = match target_on(timeline, host) {
-            Some(target) if !culprits.contains(&Culprit::Target(target)) => continue,
-            target => Culprit::Target(target.unwrap_or(host)),
-        };
-        finding.blame = Blame::inferred(culprit);
-        blamed.push(finding);
+        // The callee of a failed call is known already.
+        let address = address.filter(|_| !finding.is_on_the_way());
+        if let Some(target) = address.and_then(|it| target_at(timeline, finding, it, &addresses)) {
+            finding.blame = Blame::inferred(Culprit::Target(target));
+            blamed.push(finding);
+        }
     }
+
+    // An address that only one service cannot reach may also be wrong.
     let users = Vec::from_iter(blamed.iter().map(|it| (it.blame.culprit, it.service)));
     for Finding { blame, service, .. } in blamed {
         let is_alone = users.iter().all(|(host, user)| *host != blame.culprit || user == service);
@@ -41,19 +41,44 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
     }
 }
 
-/// The host that most hurt visits name, unless it is a service.
-fn named_host(timeline: &Timeline, finding: &Finding) -> Option<Name> {
-    let host_of = |point| timeline.failures(point).iter().map(|it| it.host).find(|it| it.is_some());
-    let mut hosts = Vec::from_iter(finding.rise.hurt.iter().map(host_of));
-    hosts.sort_unstable();
-    let most = hosts.chunk_by(PartialEq::eq).find(|same| 2 * same.len() > hosts.len())?;
-    most[0].filter(|host| timeline.service_of(*host).is_none())
+/// The address that most hurt visits name, unless it is that of a service.
+fn named_address(timeline: &Timeline, finding: &Finding) -> Option<Name> {
+    let address_of = |point: &Point| {
+        // An application may log the URL of the request that it serves.
+        let operation = timeline.names.text(timeline.visit(point).operation);
+        let path = operation.split_once(' ').map(|(_, path)| path);
+        let failures = timeline.failures(point).iter().filter(|_| point.call.is_none());
+        let of_calls = failures.filter(|it| Some(timeline.names.text(it.url_path)) != path);
+        of_calls.map(|failure| failure.address).find(|address| address.is_some())
+    };
+    let mut addresses = Vec::from_iter(finding.rise.hurt.iter().map(address_of));
+    addresses.sort_unstable();
+    let most = addresses.chunk_by(PartialEq::eq).find(|same| 2 * same.len() > addresses.len())?;
+    most[0].filter(|address| timeline.service_of(*address).is_none())
 }
 
-/// The target of spans that has a host in its name.
-fn target_on(timeline: &Timeline, host: Name) -> Option<Name> {
-    let text = |name| timeline.names.text(name);
-    let visits = timeline.requests.iter().flat_map(|request| &request.visits);
-    let mut targets = visits.flat_map(|visit| &visit.outside_calls).map(|call| call.target);
-    targets.find(|target| text(*target).split([' ', ':']).any(|word| word == text(host)))
+/// The name of what listens at an address, unless spans show that it works during a finding.
+fn target_at(
+    timeline: &Timeline,
+    finding: &Finding,
+    address: Name,
+    addresses: &[Option<Name>],
+) -> Option<Name> {
+    let read = |name| Address::of(timeline.names.text(name).rsplit(' ').next().unwrap_or_default());
+    let own = read(address);
+    let calls = |requests: std::ops::Range<u32>| {
+        let visits = requests.flat_map(|at| &timeline.requests[at as usize].visits);
+        visits.flat_map(|visit| &visit.outside_calls)
+    };
+    let is_to_it = |call: &&Call| call.target.is_some() && own.may_be(read(call.target));
+    if let Some(call) = calls(0..timeline.requests.len() as u32).find(is_to_it) {
+        let during = calls(finding.window()).filter(|other| other.target == call.target);
+        let balance: i64 = during.map(|it| if it.failure.is_some() { 1 } else { -1 }).sum();
+        return (balance >= 0).then_some(call.target);
+    }
+
+    // One client reports the name of a host, and another one the address that it has resolved.
+    let is_its_name = |other: &Name| !read(*other).is_numeric() && own.may_be(read(*other));
+    let named = addresses.iter().flatten().copied().find(is_its_name);
+    Some(named.map_or(address, |named| timeline.names.host_of(named)))
 }

@@ -48,7 +48,8 @@ impl Incident {
     }
 }
 
-/// The most harmful first, and those with only rare errors last. `findings` are ordered by score.
+/// Those with failed requests first, then the most harmful, and those with only rare errors last.
+/// `findings` are ordered by score.
 pub(super) fn of(timeline: &Timeline, findings: Vec<Finding>) -> Vec<Incident> {
     let relations = Relations::of(timeline, &findings);
     let all = 0..findings.len();
@@ -120,6 +121,9 @@ fn ranked(mut incidents: Vec<Incident>) -> Vec<Incident> {
     // Of rare errors, the first is the likeliest origin. They are in that order.
     let rank = |incident: &Incident| if is_rare(incident) { -1.0 } else { incident.score };
     incidents.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
+    // A small delay in all requests must not hide an outage of some.
+    let has_failures = |it: &Incident| !is_rare(it) && it.hurt.values().any(|hurt| hurt.has_failed);
+    incidents.sort_by_cached_key(|incident| !has_failures(incident));
     let mut score_max = f64::INFINITY;
     let Some((first_score, first_window)) =
         incidents.first().map(|it| (it.score, it.findings[0].window()))

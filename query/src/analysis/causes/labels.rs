@@ -220,8 +220,10 @@ impl<'a> Labels<'a> {
 
 /// Whether a span waits for a connection of the service's own pool, as `pg-pool.connect` of
 /// OpenTelemetry's instrumentation for Node.js does. It names the database, but sends it nothing.
+/// If its error has an address, it has tried to connect.
 fn waits_for_pool(names: &Names, call: &Call) -> bool {
     !call.statement.is_some()
+        && call.failure.is_none_or(|failure| !failure.address.is_some())
         && call.target_kind != Some(TargetKind::Endpoint)
         && names.text(call.name).split(|it: char| !it.is_alphabetic()).any(|word| word == "pool")
 }

@@ -4,7 +4,7 @@
 //! 2. [`delays`], [`errors`], [`steps`] and [`traffic`] find the series that have become worse.
 //! 3. [`blame`] asks which of their [`labels`] best explains the bad rows, [`parties`] whether a
 //!    zone or a customer joins several findings, and [`load`] whether more requests explain them.
-//!    Services that only log name their callees as [`hosts`].
+//!    Errors name [`hosts`], and the [`instances`] that have stopped name nothing.
 //! 4. [`incidents`] joins findings by their [`relations`], and ranks the faults by their [`harm`].
 
 mod blame;
@@ -15,6 +15,7 @@ mod finding;
 mod harm;
 mod hosts;
 mod incidents;
+mod instances;
 mod labels;
 mod load;
 mod names;
@@ -59,8 +60,22 @@ pub(crate) fn incidents<E>(
     blame::assign(timeline, &table, &mut findings);
     parties::assign(timeline, &mut findings);
     hosts::assign(timeline, &mut findings);
+    instances::assign(timeline, &mut findings);
     steps::blame(&mut findings);
     load::assign(timeline, &table, &mut findings);
     findings.iter_mut().for_each(|finding| finding.show_culprit(timeline));
     Ok(incidents::of(timeline, findings))
+}
+
+/// The incidents of the findings of some, after one of these findings was dropped.
+pub(crate) fn joined_again(
+    timeline: &Timeline,
+    earlier: Vec<Incident>,
+    score_max: f64,
+) -> Vec<Incident> {
+    let mut findings = Vec::from_iter(earlier.into_iter().flat_map(|incident| incident.findings));
+    findings.sort_by(|one, other| other.score.total_cmp(&one.score));
+    let mut all = incidents::of(timeline, findings);
+    all.iter_mut().for_each(|incident| incident.score = incident.score.min(score_max));
+    all
 }

@@ -5,6 +5,8 @@ use std::collections::HashSet;
 use indexmap::IndexSet;
 use needle_storage::{is_masked, mask, operation_of, readable, split};
 
+use crate::stitch::peer_names::host_of;
+
 /// The words of a message that identify its statement. Later ones are often data.
 const STATEMENT_WORDS: usize = 8;
 /// Loggers write the place in the code among the first chunks of a message.
@@ -83,6 +85,17 @@ impl Names {
     pub(crate) fn first_word(&self, name: Name) -> Name {
         let word = self.text(name).split(' ').next().unwrap_or_default();
         Name(self.texts.get_index_of(word).unwrap_or(0) as u32)
+    }
+
+    /// Numbers an address such as `pg-main:5432`, and its host.
+    pub(crate) fn address(&mut self, address: &str) -> Name {
+        self.of(host_of(address));
+        self.of(address)
+    }
+
+    /// The host of a [`Names::address`].
+    pub(crate) fn host_of(&self, address: Name) -> Name {
+        Name(self.texts.get_index_of(host_of(self.text(address))).unwrap_or(0) as u32)
     }
 
     /// The name of a span without its ids: `GET /orders/<id>`.

@@ -23,6 +23,10 @@ pub(crate) struct RequestNode {
     /// By the corrected clocks.
     pub(crate) time: Range<i64>,
     pub(crate) is_missing: bool,
+    /// Whether it is the access line of a proxy.
+    pub(crate) is_proxy: bool,
+    /// Whether it consists of logs, and its parent does not wait for it.
+    pub(crate) is_job: bool,
     pub(crate) is_span: bool,
     /// Its span, or its first log.
     pub(crate) record: RecordKey,
@@ -57,13 +61,20 @@ pub(crate) struct Process {
 /// An error that a record reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
+    /// The text of its error group, or else its status.
+    pub(crate) group: Name,
+    /// Its first words, by which a query finds it.
     pub(crate) statement: Name,
+    /// Whether it says more than a status.
+    pub(crate) has_text: bool,
     pub(crate) kind: FailureKind,
     pub(crate) sign: FailureSign,
     /// The end of the statement, if a log has its error in an attribute.
     pub(crate) reason: Name,
-    /// The host of the call that a log is about.
-    pub(crate) host: Name,
+    /// The address of the failed call that it is about.
+    pub(crate) address: Name,
+    /// The path of the URL in an attribute, if the address comes from that.
+    pub(crate) url_path: Name,
     /// The status of its HTTP response.
     pub(crate) code: Option<u16>,
     /// Whether it says that something took too long, or had no capacity left.
@@ -170,6 +181,8 @@ pub(crate) struct Visit {
     pub(crate) duration_ns: i64,
     /// Its duration less the time in which it waited for calls.
     pub(crate) own_ns: i64,
+    /// Of a job that only logs: the time from the end of its sender to its start.
+    pub(crate) queued_ns: Option<i64>,
     /// Each once, in the order of their first occurrence.
     pub(crate) steps: Vec<Step>,
     pub(crate) calls: u32,
@@ -266,6 +279,8 @@ pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
                 let mut visit = Visit::of(node);
                 if let Some(Ancestor { visit: caller, call, .. }) = parent {
                     visit.caller = Some(caller as u32);
+                    let queued = works[caller].time.end..node.time.start;
+                    visit.queued_ns = node.is_job.then(|| length(&queued));
                     visit.call = works[caller].add_callee((call, &nodes[call]), node);
                 }
                 let calls = Vec::from_iter(is_call(node).then_some((at, false)));
@@ -355,6 +370,7 @@ impl Work {
         let is_inner = parent.name.is_some() && parent.time != self.time;
         match self.calls.iter_mut().rev().find(|(call, _)| *call == at) {
             Some((_, is_answered)) => *is_answered = true,
+            None if parent.is_proxy => self.calls.push((at, true)),
             None if is_inner && parent.kind == SpanKind::default() => self.calls.push((at, true)),
             None => return None,
         }
@@ -385,6 +401,17 @@ impl Visit {
         }
     }
 
+    /// Lets a broken visit count once: by its first error that has a text, a new one if it has any.
+    fn keep_one_failure(&mut self) {
+        let Some(status) = self.failures.iter().find(|it| it.kind == FailureKind::Status) else {
+            return;
+        };
+        let says_more = |it: &&Failure| it.has_text && (!status.has_text || it.reason.is_some());
+        let logged = self.failures.iter().filter(|it| it.kind == FailureKind::Logged);
+        let error = logged.filter(says_more).min_by_key(|it| !it.is_new).unwrap_or(status);
+        self.failures = vec![Failure { kind: FailureKind::Status, code: status.code, ..*error }];
+    }
+
     /// Returns whether its caller has got a failure as its answer.
     fn finish(&mut self, mut work: Work, nodes: &[RequestNode]) -> bool {
         work.waits.extend(work.calls.iter().map(|(at, _)| nodes[*at].time.clone()));
@@ -411,6 +438,7 @@ impl Visit {
         let tells_caller = waits && (of_caller.is_some() || self.failures.iter().any(is_status));
         self.has_broken = self.failures.iter().any(|it| it.kind == FailureKind::Status);
         self.has_failed = of_caller.is_some() || !self.failures.is_empty();
+        self.keep_one_failure();
         let has_failed_call = self.outside_calls.iter().any(|call| call.failure.is_some());
         if work.has_failed_callee || has_failed_call {
             self.failures.clear();

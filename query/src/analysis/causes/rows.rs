@@ -116,7 +116,11 @@ impl Table {
                 continue;
             }
             let is_job = request.has_id() && visit.duration_ns > LOGGED_REQUEST_NS_MAX;
-            if visit.operation.is_some() || visit.duration_ns > 0 && !is_job {
+            // Without spans, its own time has the timeouts of its calls. It counts for the error.
+            let has_timed_out = request.has_id()
+                && !visit.is_span
+                && visit.failures.iter().any(|it| it.is_overload && it.has_text);
+            if !has_timed_out && (visit.operation.is_some() || visit.duration_ns > 0 && !is_job) {
                 let measure = if request.has_id() { Measure::OwnTime } else { Measure::Stated };
                 add(visit.operation, measure, None, visit.own_ns);
             }
@@ -132,6 +136,9 @@ impl Table {
                 if !has_failed {
                     add(Name::NONE, Measure::OutsideCall(key), Some(place), call.duration_ns);
                 }
+            }
+            if let Some(queued_ns) = visit.queued_ns {
+                add(Name::NONE, Measure::Queue(Name::NONE), None, queued_ns);
             }
             match (visit.call, caller) {
                 (Some(call), _) if call.is_message => {

@@ -14,7 +14,7 @@ mod symptoms;
 
 use needle_storage::Coverage;
 
-use super::causes::{Finding, Incident};
+use super::causes::{Finding, Incident, Symptom};
 use crate::error::QueryError;
 use crate::journey::bulk::BulkReader;
 pub(super) use counter::{Counted, EvidenceCounter};
@@ -29,6 +29,18 @@ pub(super) struct Piece<'i> {
     pub(super) counted: Counted,
     /// For a silence, the query for the records that have stopped.
     pub(super) earlier_records: Option<String>,
+}
+
+impl Piece<'_> {
+    /// Whether its query finds nothing, although it should. The query of a silence should not, and
+    /// an error that a service has reported needs no confirmation.
+    pub(super) fn is_refuted(&self) -> bool {
+        let is_inferred = |finding: &Finding| match finding.symptom {
+            Symptom::Errors { .. } => finding.is_on_the_way(),
+            _ => !finding.is_silence(),
+        };
+        self.counted.records == Some(0) && self.finding.is_some_and(is_inferred)
+    }
 }
 
 /// The evidence of an incident, the strongest first. It has at least one piece.

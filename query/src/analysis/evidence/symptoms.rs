@@ -33,7 +33,7 @@ pub(super) fn draft<'f>(timeline: &'f Timeline, finding: &'f Finding) -> Draft<'
     let wanted = rows.iter().map(|point| record_of(timeline, finding, point)).collect();
     let mut writer = Writer { timeline, finding, draft: Draft::new(timeline, finding, wanted) };
     match finding.symptom {
-        Symptom::Errors { statement, .. } => writer.add_errors(statement),
+        Symptom::Errors { group, .. } => writer.add_errors(group),
         Symptom::Slow { measure, limit, .. } => writer.add_delay(measure, limit),
         Symptom::Unanswered => writer.add_unanswered(),
         Symptom::MissingStep { step, beside, .. } => writer.add_missing_step(step, beside),
@@ -138,7 +138,7 @@ impl<'f> Writer<'f> {
         true
     }
 
-    fn add_errors(&mut self, statement: Option<Name>) {
+    fn add_errors(&mut self, group: Option<Name>) {
         let Writer { timeline, finding, .. } = *self;
         let failures =
             || finding.shown.bad.iter().filter_map(|it| failure_of(timeline, finding, it));
@@ -156,7 +156,7 @@ impl<'f> Writer<'f> {
         };
         let messages = Vec::from_iter(BTreeSet::from_iter(failures().map(conditions)));
         // A sample may lack some of the messages that have risen together.
-        let are_known = statement.is_some() || !timeline.is_sampled();
+        let are_known = group.is_some() || !timeline.is_sampled();
         let are_few = messages.len() <= MESSAGES_MAX && !messages.contains(&Vec::new());
         match &messages[..] {
             _ if !are_known || !are_few => {}
@@ -228,6 +228,9 @@ impl<'f> Writer<'f> {
     fn add_wait(&mut self, least: &str) {
         let is_child = |point: &Point| self.timeline.caller(point).is_some();
         self.draft.relations.fields = match self.finding.shown.bad.iter().any(is_child) {
+            true if self.timeline.visit(&self.finding.rise.hurt[0]).queued_ns.is_some() => {
+                vec!["wait = timestamp - parent(kind:log | max(timestamp))".to_owned()]
+            }
             true => vec![format!("wait = timestamp - parent(kind:span | {SENT})")],
             false => vec![
                 "producer = coalesce(link.span_id, span_id)".to_owned(),

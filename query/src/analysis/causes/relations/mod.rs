@@ -13,7 +13,7 @@ use needle_storage::model::UnixNanos;
 use self::onset::TOGETHER_NS;
 use super::finding::{Culprit, Finding, Symptom};
 use super::names::Name;
-use super::request::{Failure, FailureKind};
+use super::request::{Failure, FailureKind, Step};
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
 use crate::analysis::error_text;
@@ -28,6 +28,8 @@ const SILENT_TOGETHER_MIN: usize = 3;
 const RARE_APART_MIN: usize = 3;
 /// The reason of an error is its last words, up to this many.
 const REASON_WORDS: usize = 5;
+/// The slowest piece of a request has lost so many times the time of a piece that follows from it.
+const SLOWEST_FACTOR: i64 = 3;
 /// The usual outliers of a callee delay less than this share of the requests with added calls.
 const OUTLIERS_SHARE_MAX: f64 = 0.75;
 
@@ -89,11 +91,9 @@ impl<'a> Relations<'a> {
                 },
                 Symptom::Errors { .. } | Symptom::Unanswered,
             ) => is_below && (!origin.is_rare || finding.is_rare),
-            // Errors in a small part of the slow requests are a fault of their own, unless they
-            // are timeouts.
+            // Errors in slow requests are a fault of their own, unless they are timeouts.
             (Symptom::Errors { .. }, Symptom::Slow { .. }) => {
-                let is_timeout = self.timeline.failures(point).iter().any(|it| it.is_overload);
-                is_within && (is_timeout || 2 * finding.rise.hurt.len() >= origin.rise.hurt.len())
+                is_within && self.timeline.failures(point).iter().any(|it| it.is_overload)
             }
             (Symptom::MissingStep { .. } | Symptom::Unanswered, Symptom::Errors { .. }) => true,
             (Symptom::MissingStep { .. }, Symptom::MissingStep { .. }) => is_below,
@@ -102,6 +102,10 @@ impl<'a> Relations<'a> {
                 request.above(point.visit).any(|it| it == other.visit)
                     && finding.added() < OUTLIERS_SHARE_MAX * origin.added()
                     && point.value / 2 <= other.value
+            }
+            // A slow request counts for its slowest piece.
+            (Symptom::Slow { .. }, Symptom::Slow { .. }) => {
+                point.value.saturating_mul(SLOWEST_FACTOR) <= other.value
             }
             _ => false,
         }
@@ -136,6 +140,17 @@ impl<'a> Relations<'a> {
                     }
             }
             _ if other < at && is_together && self.log_same_reason(finding, origin) => true,
+            Symptom::MissingStep { step: Step::Callee(callee), .. }
+                if origin.blame.culprit == Culprit::Service(callee) =>
+            {
+                true
+            }
+            // A client whose calls fail opens new connections, tries again, and leaves work undone.
+            Symptom::Slow { .. } | Symptom::MissingStep { .. }
+                if is_error(origin) && origin.service == finding.service =>
+            {
+                is_together && other < at
+            }
             _ if !self.waits(finding) => false,
             _ => origin.blame.load.is_some() || is_together && self.shares_delay(finding, origin),
         }
@@ -308,15 +323,18 @@ impl<'a> Relations<'a> {
             Symptom::MissingStep { is_message, callee, .. } => {
                 is_message && (callee == silence.service || !callee.is_some())
             }
-            Symptom::Errors { statement, .. } => {
+            Symptom::Errors { .. } => {
                 let name = timeline.names.text(silence.service);
+                let statement = origin.statement(timeline);
                 let names_it = statement.is_some_and(|it| timeline.names.text(it).contains(name));
                 let is_blamed = |it: &Finding| {
                     it.blame.culprit == silence.blame.culprit
                         && !it.rise.hurt.is_empty()
                         && !matches!(it.symptom, Symptom::MissingStep { .. })
                 };
-                origin.added() >= silence.rise.during.marks / 2.0
+                let of_origin =
+                    self.findings.iter().filter(|it| it.blame.culprit == origin.blame.culprit);
+                of_origin.map(Finding::added).sum::<f64>() >= silence.rise.during.marks / 2.0
                     && !names_it
                     && !self.findings.iter().any(is_blamed)
             }

@@ -86,10 +86,9 @@ impl Relations<'_> {
             _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
             _ if one.is_silence() != two.is_silence() && self.are_many_silent() => is_together,
             _ if have_one_source(one, two) => true,
-            (
-                Symptom::Errors { statement: Some(first), .. },
-                Symptom::Errors { statement: Some(second), .. },
-            ) => {
+            (Symptom::Errors { group: Some(_), .. }, Symptom::Errors { group: Some(_), .. }) => {
+                let [first, second] =
+                    [one, two].map(|it| it.statement(self.timeline).unwrap_or_default());
                 self.waits(one) && self.waits(two)
                     || self.is_of_calls(one) && self.is_of_calls(two)
                     || self.timeline.names.are_alike(first, second)
