@@ -147,10 +147,10 @@ fn last_root_before(tree: &Tree, by_start: &[usize], orphan: &Orphan) -> Option<
     Some(TimePlacement { parent, is_ambiguous: true, shift_ns: 0, is_within: false })
 }
 
-/// The first span that begins in the second of log records whose times have whole seconds.
+/// The first access line, if it begins in the second of log records that have whole seconds.
 fn first_in_same_second(tree: &Tree, by_start: &[usize], orphan: &Orphan) -> Option<TimePlacement> {
     let start = orphan.interval.start;
-    let parent = *by_start.first()?;
+    let parent = *by_start.first().filter(|first| tree.nodes[**first].access.is_some())?;
     let is_coarse = !orphan.is_root() && start.0.is_multiple_of(SECOND_NS.unsigned_abs());
     let is_within = is_coarse && tree.nodes[parent].corrected_start().since(start) < SECOND_NS;
     is_within.then_some(TimePlacement { parent, is_ambiguous: true, shift_ns: 0, is_within })
