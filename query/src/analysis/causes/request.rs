@@ -408,7 +408,10 @@ impl Visit {
         };
         let says_more = |it: &&Failure| it.has_text && (!status.has_text || it.reason.is_some());
         let logged = self.failures.iter().filter(|it| it.kind == FailureKind::Logged);
-        let error = logged.filter(says_more).min_by_key(|it| !it.is_new).unwrap_or(status);
+        let error = logged.filter(says_more).min_by_key(|it| !it.is_new);
+
+        // Beside a span that tells its own error, the logs are evidence with another query.
+        let Some(error) = error.or((!self.is_span).then_some(status)) else { return };
         self.failures = vec![Failure { kind: FailureKind::Status, code: status.code, ..*error }];
     }
 
