@@ -408,10 +408,7 @@ impl Visit {
         };
         let says_more = |it: &&Failure| it.has_text && (!status.has_text || it.reason.is_some());
         let logged = self.failures.iter().filter(|it| it.kind == FailureKind::Logged);
-        let error = logged.filter(says_more).min_by_key(|it| !it.is_new);
-
-        // Beside a span that tells its own error, the logs are evidence with another query.
-        let Some(error) = error.or((!self.is_span).then_some(status)) else { return };
+        let error = logged.filter(says_more).min_by_key(|it| !it.is_new).unwrap_or(status);
         self.failures = vec![Failure { kind: FailureKind::Status, code: status.code, ..*error }];
     }
 
@@ -441,7 +438,11 @@ impl Visit {
         let tells_caller = waits && (of_caller.is_some() || self.failures.iter().any(is_status));
         self.has_broken = self.failures.iter().any(|it| it.kind == FailureKind::Status);
         self.has_failed = of_caller.is_some() || !self.failures.is_empty();
-        self.keep_one_failure();
+
+        // A span and its logs are two pieces of evidence, each with its own query.
+        if !self.is_span {
+            self.keep_one_failure();
+        }
         let has_failed_call = self.outside_calls.iter().any(|call| call.failure.is_some());
         if work.has_failed_callee || has_failed_call {
             self.failures.clear();
