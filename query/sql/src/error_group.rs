@@ -144,6 +144,16 @@ Traceback (most recent call last):
   File "/srv/app/cart/views.py", line 9, in get
 KeyError: 'ann'
 => KeyError < cart/views.py get < app/web.py post
+Traceback (most recent call last):
+  File "/app/web.py", line 3, in post
+OSError: first
+During handling of the above exception, another exception occurred:
+Traceback (most recent call last):
+  File "/app/web.py", line 5, in post
+    raise QueryCanceled(
+psycopg.errors.QueryCanceled: canceling statement
+CONTEXT: while locking
+=> psycopg.errors.QueryCanceled < app/web.py post < app/web.py post
 TypeError: x is undefined
     at async pay (/app/cart/index.js:3:9)
     at /app/dist/main.3f9a1c2b.js:1:2
@@ -190,7 +200,7 @@ ORA-01017: denied
             assert_eq!(group.replace(FRAME_START, " < "), expected);
             cases += 1;
         }
-        assert_eq!(cases, 13);
+        assert_eq!(cases, 14);
     }
 
     #[test]

@@ -51,10 +51,16 @@ static TYPE: LazyLock<Regex> = LazyLock::new(|| {
     constant(r"(?m)(?:^|\s)((?:[\w$]+[.\\])*[\w$]*(?:Exception|Error))(?::|\r?$)")
 });
 
+/// Python names an exception of any class at the start of a line (`format_exception_only` in
+/// `traceback`). Libraries have names such as `PoolTimeout` and `UndefinedColumn`.
+static PYTHON_TYPE: LazyLock<Regex> =
+    LazyLock::new(|| constant(r"(?m)^((?:\w+\.)*[A-Z]\w*)(?::|\r?$)"));
+
 /// The number of the line in a frame.
 static LINE: LazyLock<Regex> =
     LazyLock::new(|| constant(r"(?:, line |:line |\.\w+:|\.php\()(\d+)"));
 
+const PYTHON_FRAME: &str = "  File \"";
 const JAVA_CAUSE: &str = "\nCaused by: ";
 
 /// A text with at least one frame.
@@ -73,7 +79,11 @@ impl<'a> StackTrace<'a> {
 
     pub(crate) fn exception_type(self) -> Option<&'a str> {
         let mut types = TYPE.captures_iter(self.0).filter_map(|found| found.get(1));
-        if self.is_python() { types.last() } else { types.next() }.map(|found| found.as_str())
+        let Some((_, from_last_frame)) = self.0.rsplit_once(PYTHON_FRAME) else {
+            return types.next().map(|found| found.as_str());
+        };
+        let after_frames = PYTHON_TYPE.captures(from_last_frame).and_then(|found| found.get(1));
+        after_frames.or_else(|| types.last()).map(|found| found.as_str())
     }
 
     /// What stands behind the type of the exception on its line.
@@ -124,7 +134,7 @@ impl<'a> StackTrace<'a> {
 
     /// Python prints the innermost frame and the exception last.
     fn is_python(self) -> bool {
-        self.0.contains("  File \"")
+        self.0.contains(PYTHON_FRAME)
     }
 }
 

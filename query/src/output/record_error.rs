@@ -58,7 +58,7 @@ impl<'r> RecordError<'r> {
             text.trace()?;
             let title = Some(text.title()).filter(|title| !self.message().contains(title));
             let parts = text.exception_type().into_iter().chain(title.as_deref());
-            Some(Vec::from_iter(parts).join(": "))
+            Some(Vec::from_iter(parts).join(": ")).filter(|reason| !reason.is_empty())
         };
         let reason = match self.stated {
             // OpenTracing marks a failed span with `error=true`.
@@ -92,6 +92,7 @@ mod tests {
             ("failed: no column vat", "error", "no column vat", None),
             ("unhandled exception", "exception", traceback, Some("OSError: full")),
             (&format!("job failed\n{traceback}"), "job", "7", Some("OSError: full")),
+            ("failed", "stack", "Gone: no cart\n    at pay (/a.js:1:1)", Some("Gone: no cart")),
             ("failed", "error", "true", None),
         ] {
             let attributes = vec![(key.to_owned(), Value::String(value.to_owned()))];
