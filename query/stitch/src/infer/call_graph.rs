@@ -23,8 +23,9 @@ use crate::collect::{Role, SECOND_NS};
 use crate::matching::Interval;
 use crate::tree::{NodeKind, Tree, TreeNode};
 
+const MILLISECOND_NS: i64 = 1_000_000;
 /// Times and durations are cut to milliseconds.
-const ROUNDING_NS: i64 = 2_000_000;
+const ROUNDING_NS: i64 = 2 * MILLISECOND_NS;
 /// The cost of a request grows with the square of its pieces, so only the first ones count.
 const PIECES_MAX: usize = 48;
 /// A pair of pieces is known from so many requests.
@@ -66,7 +67,7 @@ pub(super) struct Timing {
     pub(super) began_after: u32,
     /// It began while the caller was at work.
     pub(super) began_during: u32,
-    /// It also ended in that time.
+    /// It also ended in that time, and took no longer.
     pub(super) ended_during: u32,
     /// The caller wrote the last message before it began.
     pub(super) followed_message: u32,
@@ -136,11 +137,18 @@ impl Piece {
         self.begins_after(other) && self.time.start.since(other.time.end) <= ROUNDING_NS
     }
 
-    /// A proxy writes its line when it has the response, which may be before its upstream logs.
     pub(super) fn lies_within(&self, other: &Piece) -> bool {
+        // A proxy writes its line when it has the response, which may be before its upstream logs.
         let is_upstream = other.is_proxy && !self.is_proxy && self.name.label.is_some();
-        self.begins_during(other)
-            && (is_upstream || self.time.end.since(other.time.end) <= ROUNDING_NS)
+
+        // A duration comes from one clock, so it tells more than two times that are close.
+        let fits = self.time.end.since(other.time.end) <= ROUNDING_NS
+            && self.duration_ms() <= other.duration_ms();
+        self.begins_during(other) && (is_upstream || fits)
+    }
+
+    fn duration_ms(&self) -> i64 {
+        self.time.end.since(self.time.start) / MILLISECOND_NS
     }
 
     /// The time of its last log up to a time that is no access line.

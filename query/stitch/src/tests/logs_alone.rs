@@ -92,6 +92,20 @@ fn services_that_begin_together_are_nested_only_by_their_ends() {
 }
 
 #[test]
+fn parallel_calls_of_nearly_equal_length_stand_beside_each_other() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        served(&mut shop, "gateway", "/buy", 101, 40);
+        served(&mut shop, "stock", "/reserve", 106, 20 + number % 3);
+        served(&mut shop, "pay", "/charge", 106 + number % 2, 22 - number % 3);
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["gateway > pay", "gateway > stock"]);
+    }
+}
+
+#[test]
 fn a_proxy_stands_above_an_upstream_that_logs_a_longer_time() {
     let mut shop = Shop::default();
     proxied(&mut shop, "/cart", 101, 30);
