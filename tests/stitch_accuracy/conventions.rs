@@ -143,7 +143,8 @@ const BY_TRACE: [Convention; 18] = [
     Convention(Header("http.request.header.traceparent"), Traceparent),
     Convention(Text("served, trace_id=", ""), Trace),
     Convention(Text("[dd.service=x dd.trace_id=", "] served"), Datadog),
-    Convention(Text("INFO [app,", "] served"), Sleuth),
+    // With a name before the comma, the line would be of that service.
+    Convention(Text("INFO [,", "] served"), Sleuth),
     Convention(Text("x-amzn-trace-id: ", " served"), XRay),
 ];
 

@@ -262,7 +262,7 @@ fn infer(
     place_orphans(tree, &traces, &mut calls, orphans, clocks);
     missing_parents::move_under_inferred_spans(tree, &calls);
     if is_one_request {
-        // Offsets that rest on the earlier parents no longer hold.
+        // The offsets depend on the parents.
         if logs_alone::move_under_callers(tree, call_graph) {
             *clocks = clocks.estimate_again(tree);
             clocks.apply(tree);

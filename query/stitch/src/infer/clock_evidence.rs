@@ -14,6 +14,7 @@ use super::log_facts::{log_interval, resolution_ns, thread_count};
 use super::logs_on_spans::SpanIdIndex;
 use crate::collect::{
     CollectedRecords, LogHeader, ProcessId, ServiceProcess, join_cut_traces, name_services_of_logs,
+    sort_by_time,
 };
 use crate::matching::{Interval, OffsetBounds};
 use crate::tree::{NodeKind, Tree, merge_duplicates};
@@ -51,10 +52,9 @@ pub(crate) fn uncertain_clocks(tree: &Tree, clocks: &ClockOffsets) -> BTreeSet<U
 
 /// Everything that the records of a journey show about clocks without doubt.
 pub fn observe_offsets(mut records: CollectedRecords) -> Vec<OffsetObservation> {
-    // Sorted, so that the result does not depend on the order of arrival.
-    records.spans.sort_by_key(|span| (span.start, span.span_id, span.record_id));
     join_cut_traces(&mut records.spans, &mut records.logs);
     name_services_of_logs(&records.spans, &mut records.logs);
+    sort_by_time(&mut records.spans, &mut records.logs);
     let tree = Tree::of_spans(merge_duplicates(records.spans));
     let calls = CallIndex::of(&tree, &records.logs);
     let mut observations: Vec<OffsetObservation> = Vec::new();

@@ -82,6 +82,21 @@ fn messages_and_overrunning_calls_say_nothing_about_clocks() {
 }
 
 #[test]
+fn a_request_that_is_served_after_its_call_has_failed_moves_no_clock() {
+    let offset_ns = |has_failed: bool| {
+        let mut shop = Shop::default();
+        shop.span("web", CLIENT, 1, 0, 0, 3_000);
+        if has_failed {
+            shop.failed();
+        }
+        shop.span("paused", SERVER, 2, 1, 40_000, 40_020);
+        shop.stitched().clock[0].offset_ns
+    };
+    assert_eq!(offset_ns(true), 0);
+    assert!(offset_ns(false) < -30_000 * MS as i64);
+}
+
+#[test]
 fn one_odd_call_does_not_move_a_clock_that_the_others_agree_on() {
     let mut shop = Shop::default();
     shop.span("web", SERVER, 1, 0, 0, 1_000);

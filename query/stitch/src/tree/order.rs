@@ -42,14 +42,16 @@ impl TreeOrder {
     }
 }
 
-type SortKey<'a> = (UnixNanos, bool, Option<SpanId>, &'a str, &'a ProcessId, RecordId, usize);
+type SortKey<'a> =
+    (UnixNanos, bool, Option<SpanId>, &'a str, &'a ProcessId, UnixNanos, RecordId, usize);
 
 /// By time. Nodes that start at the same time are sorted by their content, so that the order of
 /// arrival does not matter.
 fn sort_key(node: &TreeNode, corrected: bool, index: usize) -> SortKey<'_> {
     let after_missing = node.node_kind != NodeKind::MissingParent;
     let start = shown_start(node, corrected);
-    (start, after_missing, node.span_id, &node.service, &node.process, node.first_record, index)
+    let TreeNode { span_id, service, process, end, first_record, .. } = node;
+    (start, after_missing, *span_id, service, process, *end, *first_record, index)
 }
 
 /// The start that is shown to the user.
