@@ -253,6 +253,7 @@ fn request_node(
         time: start..start.saturating_add(node.duration_ns.max(0)),
         is_missing: node.missing,
         is_proxy: records.is_proxy,
+        upstream: records.upstream.as_deref().map_or(Name::NONE, |it| names.address(it)),
         is_job: records.is_job,
         is_span: node.is_span,
         record,

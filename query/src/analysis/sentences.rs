@@ -212,7 +212,14 @@ pub(super) fn finding(timeline: &Timeline, finding: &Finding, example: Option<&R
 fn error(timeline: &Timeline, finding: &Finding, example: Option<&Record>) -> Option<String> {
     let failure = finding.failure(timeline)?;
     if !failure.has_text {
-        return failure.group.is_some().then(|| timeline.names.text(failure.group).to_owned());
+        let status = failure.group.is_some().then(|| timeline.names.text(failure.group))?;
+
+        // One of several instances may be gone, and only the proxy has its address.
+        let mut all = finding.rise.hurt.iter().filter_map(|it| finding.failure_at(timeline, it));
+        if failure.address.is_some() && all.all(|other| other.address == failure.address) {
+            return Some(format!("{status} for {}", timeline.names.text(failure.address)));
+        }
+        return Some(status.to_owned());
     }
     let error = RecordError::of(example?);
     let message = short_message(example?.common(), error.message());

@@ -5,6 +5,7 @@ mod evidence;
 mod faults;
 mod logs;
 mod many_services;
+mod proxies;
 mod volume;
 
 use needle_storage::model::{CommonFields, Log, Record, Severity, Tenant, Value};

@@ -29,21 +29,29 @@ enum Way {
     Target(Name),
     /// Without a span, for a request with this operation, or with any.
     Proxy(Name),
+    /// Without a span, to an address that its access line names.
+    Upstream(Name),
 }
 
 /// For each service and way, how many calls each callee has answered.
 #[derive(Default)]
 struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
 
-pub(super) fn complete(requests: &mut [Request], hosts: &Hosts, names: &Names) {
+/// Adds the visits of services that have not answered. Returns the services that hosts name.
+pub(super) fn complete(requests: &mut [Request], names: &Names) -> Hosts {
+    let hosts = services_of_hosts(names, requests);
     let answers = Answers::of(requests);
+    let listeners = answers.listeners();
     let callees = answers.callees_by_name(names);
     let callee_of = |caller: Name, failure: &Failure| {
         if failure.address.is_some() && !Address::of(names.text(failure.address)).is_numeric() {
             return hosts.get(&failure.address).copied();
         }
-        let mut words = error_text::words_of_failed_call(names.text(failure.statement));
-        words.find_map(|word| callees.get(&(caller, word)).copied())
+
+        // A loopback address means another process on each machine, so the callee must be known.
+        let listener = listeners.get(&failure.address).map(|service| names.text(*service));
+        let words = error_text::words_of_failed_call(names.text(failure.statement));
+        listener.into_iter().chain(words).find_map(|name| callees.get(&(caller, name)).copied())
     };
     for request in requests {
         let mut unanswered = named_in_logs(request, callee_of);
@@ -51,10 +59,11 @@ pub(super) fn complete(requests: &mut [Request], hosts: &Hosts, names: &Names) {
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
     }
+    hosts
 }
 
 /// The endpoints whose host begins with the name of a service, as `stock.shop.svc:8080` does.
-pub(super) fn services_of_hosts(names: &Names, requests: &[Request]) -> Hosts {
+fn services_of_hosts(names: &Names, requests: &[Request]) -> Hosts {
     let visits = || requests.iter().flat_map(|request| &request.visits);
     let services: HashSet<Name, ahash::RandomState> = visits().map(|visit| visit.service).collect();
     let services: HashMap<&str, Name> =
@@ -109,7 +118,8 @@ impl Answers {
                     None if !caller.operation.is_some() => &[Way::Proxy(Name::NONE)],
                     None => &[Way::Proxy(caller.operation), Way::Proxy(Name::NONE)],
                 };
-                for way in ways {
+                let upstream = caller.upstream.is_some().then_some(Way::Upstream(caller.upstream));
+                for way in ways.iter().chain(&upstream) {
                     *answers
                         .0
                         .entry((caller.service, *way))
@@ -128,6 +138,21 @@ impl Answers {
             callees.keys().map(|callee| ((*caller, names.text(*callee)), *callee))
         });
         all.collect()
+    }
+
+    /// The services that answer at the addresses to which proxies send requests.
+    fn listeners(&self) -> Hosts {
+        let listener = |(proxy, way): &(Name, Way)| match way {
+            Way::Upstream(address) => Some((*address, self.usual_callee(*proxy, &[*way])?)),
+            _ => None,
+        };
+        let mut all = Vec::from_iter(self.0.keys().filter_map(listener));
+        all.sort_unstable();
+        all.dedup();
+
+        // The sidecars of all services send to the same loopback address.
+        let by_address = all.chunk_by(|one, other| one.0 == other.0);
+        by_address.filter(|services| services.len() == 1).map(|only| only[0]).collect()
     }
 
     /// The usual callee by the first way that was ever answered.
@@ -163,19 +188,23 @@ impl Answers {
         let mut unanswered = Vec::new();
         for at in 0..request.visits.len() as u32 {
             let proxy = &request.visits[at as usize];
+            let ways = [
+                Way::Upstream(proxy.upstream),
+                Way::Proxy(proxy.operation),
+                Way::Proxy(Name::NONE),
+            ];
             let is_of_upstream =
                 |it: &&Failure| it.code.is_some_and(|code| UPSTREAM_CODES.contains(&code));
             if let Some(failure) =
                 proxy.failures.iter().find(is_of_upstream).filter(|_| !proxy.is_span)
                 && let Some(callee) =
-                    [proxy.operation, Name::NONE].into_iter().find_map(|operation| {
-                        self.usual_callee(proxy.service, &[Way::Proxy(operation)])
-                    })
+                    ways.into_iter().find_map(|way| self.usual_callee(proxy.service, &[way]))
                 && request.visits.iter().all(|visit| visit.caller != Some(at))
             {
+                let failure = Failure { address: failure.address.or(proxy.upstream), ..*failure };
                 unanswered.push(Visit {
                     record: proxy.record,
-                    ..unanswered_visit(callee, at, Some(*failure))
+                    ..unanswered_visit(callee, at, Some(failure))
                 });
                 request.visits[at as usize].failures.clear();
             }

@@ -25,6 +25,8 @@ pub(crate) struct RequestNode {
     pub(crate) is_missing: bool,
     /// Whether it is the access line of a proxy.
     pub(crate) is_proxy: bool,
+    /// The address to which that proxy has sent the request.
+    pub(crate) upstream: Name,
     /// Whether it consists of logs, and its parent does not wait for it.
     pub(crate) is_job: bool,
     pub(crate) is_span: bool,
@@ -170,6 +172,8 @@ pub(crate) struct Visit {
     /// None if the service only logs.
     pub(crate) operation: Name,
     pub(crate) process: Process,
+    /// Of a proxy: the address to which it has sent the request.
+    pub(crate) upstream: Name,
     pub(crate) caller: Option<u32>,
     /// The caller's span.
     pub(crate) call: Option<Call>,
@@ -392,6 +396,7 @@ impl Visit {
             service,
             operation: name,
             process,
+            upstream: if node.is_proxy { node.upstream } else { Name::NONE },
             link: node.link,
             record,
             is_span,

@@ -74,8 +74,7 @@ impl Timeline {
     pub(crate) fn new(names: Names, mut requests: Vec<Request>, periods: Periods) -> Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
-        let hosts = callees::services_of_hosts(&names, &requests);
-        callees::complete(&mut requests, &hosts, &names);
+        let hosts = callees::complete(&mut requests, &names);
         pool_rare_routes(&mut requests);
         let sums = requests.iter().scan(0.0, |sum, request| {
             *sum += f64::from(request.weight);

@@ -28,6 +28,8 @@ pub struct NodeRecords {
     pub is_request: bool,
     /// Whether that is the line of a proxy, which only waits for its upstream.
     pub is_proxy: bool,
+    /// The address to which that proxy has last sent the request.
+    pub upstream: Option<String>,
     /// Whether the node consists of logs, and its parent does not wait for it.
     pub is_job: bool,
 }
@@ -124,6 +126,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             is_request,
             is_job: node.is_job,
             is_proxy,
+            upstream: node.access.as_ref().and_then(|line| line.upstream.clone()),
         });
     }
     mark_folded(&mut nodes);

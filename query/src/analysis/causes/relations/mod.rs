@@ -6,14 +6,13 @@
 mod onset;
 mod same_fault;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use needle_storage::model::UnixNanos;
 
 use self::onset::TOGETHER_NS;
-use super::finding::{Culprit, Finding, Symptom};
-use super::names::Name;
-use super::request::{Failure, FailureKind, Step};
+use super::finding::{Blame, Culprit, Finding, Symptom};
+use super::request::{Failure, Step};
 use super::rows::{Measure, percentile};
 use super::timeline::{Point, Timeline};
 use crate::analysis::error_text;
@@ -26,8 +25,6 @@ const FILLING_SHARE: f64 = 0.25;
 const SILENT_TOGETHER_MIN: usize = 3;
 /// A rare error in fewer requests is a part of any incident of its time.
 const RARE_APART_MIN: usize = 3;
-/// The reason of an error is its last words, up to this many.
-const REASON_WORDS: usize = 5;
 /// The slowest piece of a request has lost so many times the time of a piece that follows from it.
 const SLOWEST_FACTOR: i64 = 3;
 /// The usual outliers of a callee delay less than this share of the requests with added calls.
@@ -139,7 +136,7 @@ impl<'a> Relations<'a> {
                         false => is_error(origin) && origin.rise.began < finding.rise.began,
                     }
             }
-            _ if other < at && is_together && self.log_same_reason(finding, origin) => true,
+            _ if is_together && self.may_be_of_hidden_call(at, other) => true,
             Symptom::MissingStep { step: Step::Callee(callee), .. }
                 if origin.blame.culprit == Culprit::Service(callee) =>
             {
@@ -183,24 +180,34 @@ impl<'a> Relations<'a> {
         processes.any(|process| process.zone.or(process.machine).is_some())
     }
 
-    /// Whether services that only log end their errors with the same words, which are then those of
-    /// a system that both use.
-    fn log_same_reason(&self, one: &Finding, other: &Finding) -> bool {
+    /// Whether a service that only logs may use the system that is behind an origin. Its logs do
+    /// not show its calls. So it does if it waits or fails as the origin does.
+    fn may_be_of_hidden_call(&self, at: usize, other: usize) -> bool {
         let timeline = self.timeline;
-        let reasons = |finding: &Finding| -> HashSet<Vec<&str>> {
-            let is_logged = |point: &&Point| {
-                finding.blame.culprit == Culprit::Service(finding.service)
-                    && finding.failure_at(timeline, point).is_some()
-                    && !timeline.visit(point).is_span
-            };
-            let example = finding.rise.hurt.get(finding.rise.hurt.len() / 2).filter(is_logged);
-            let failures = example.into_iter().flat_map(|point| timeline.failures(point));
-            let logged =
-                failures.filter(|it| it.kind == FailureKind::Logged && it.statement.is_some());
-            let texts = logged.map(|failure| timeline.names.text(failure.statement));
-            texts.map(|text| text.rsplit(' ').take(REASON_WORDS).collect()).collect()
+        let finding = &self.findings[at];
+        let origin = &self.findings[other];
+        let is_of_own_logs = |it: &Finding| {
+            let Blame { culprit, version, instance, .. } = it.blame;
+            culprit == Culprit::Service(it.service)
+                && !version.or(instance).is_some()
+                && !it.is_on_the_way()
+                && it.rise.hurt.iter().all(|point| !timeline.visit(point).is_span)
         };
-        !reasons(one).is_disjoint(&reasons(other))
+        if !is_of_own_logs(finding) {
+            return false;
+        }
+        if matches!(origin.blame.culprit, Culprit::Target(_)) {
+            return self.waits(finding);
+        }
+
+        // No record names the system, so the stronger finding stands for it.
+        let reason = |it: &Finding| {
+            let failure = it.failure(timeline).filter(|failure| failure.has_text)?;
+            Some(failure.reason.or(failure.statement))
+        };
+        let is_alike =
+            self.waits(finding) && self.waits(origin) || reason(finding) == reason(origin);
+        other < at && is_of_own_logs(origin) && reason(origin).is_some() && is_alike
     }
 
     fn are_many_silent(&self) -> bool {
@@ -242,20 +249,7 @@ impl<'a> Relations<'a> {
         if !(self.waits(origin) || is_queue && is_error(origin)) {
             return false;
         }
-        let only_logs =
-            |it: &Finding| it.rise.hurt.iter().all(|it| !self.timeline.visit(it).is_span);
-        if origin.blame.culprit.is_place() && is_error(finding) {
-            true
-        } else if only_logs(finding)
-            && !only_logs(origin)
-            && !is_error(finding)
-            && !is_error(origin)
-        {
-            // The time of a service that only logs includes that of the calls which no id joins.
-            let is_alike = (lost_ns(finding) / lost_ns(origin)).log2().abs() <= 1.0;
-            let is_target = matches!(origin.blame.culprit, Culprit::Target(_));
-            is_alike || is_target && self.has_several_users(origin.blame.culprit)
-        } else if self.is_called_by(origin, finding.blame.culprit) {
+        if self.is_called_by(origin, finding.blame.culprit) {
             let is_on_the_way =
                 matches!(finding.symptom, Symptom::Slow { measure: Measure::Gap(_), .. });
             let is_long = is_error(origin) || lost_ns(origin) >= FILLING_SHARE * lost_ns(finding);
@@ -280,11 +274,6 @@ impl<'a> Relations<'a> {
             && culprits.all(|culprit| culprit != finding.blame.culprit)
     }
 
-    fn has_several_users(&self, culprit: Culprit) -> bool {
-        let own = self.findings.iter().filter(|finding| finding.blame.culprit == culprit);
-        HashSet::<Name>::from_iter(own.map(|finding| finding.service)).len() > 1
-    }
-
     /// Whether a service waits for many bad rows of a finding.
     fn is_called_by(&self, finding: &Finding, caller: Culprit) -> bool {
         let waits = |point: &&Point| {
@@ -300,7 +289,7 @@ impl<'a> Relations<'a> {
                 >= (1.0 - EXPLAINED_SHARE) * hurt.len() as f64
     }
 
-    /// A service is silent because of a fault of its time, unless the errors of that fault name it.
+    /// A service is silent because of a fault of its time, unless it is blamed for failed calls.
     /// It is also silent because its callers are, or together with several others.
     fn explains_silence(&self, at: usize, other: usize) -> bool {
         let timeline = self.timeline;
@@ -324,9 +313,6 @@ impl<'a> Relations<'a> {
                 is_message && (callee == silence.service || !callee.is_some())
             }
             Symptom::Errors { .. } => {
-                let name = timeline.names.text(silence.service);
-                let statement = origin.statement(timeline);
-                let names_it = statement.is_some_and(|it| timeline.names.text(it).contains(name));
                 let is_blamed = |it: &Finding| {
                     it.blame.culprit == silence.blame.culprit
                         && !it.rise.hurt.is_empty()
@@ -335,7 +321,6 @@ impl<'a> Relations<'a> {
                 let of_origin =
                     self.findings.iter().filter(|it| it.blame.culprit == origin.blame.culprit);
                 of_origin.map(Finding::added).sum::<f64>() >= silence.rise.during.marks / 2.0
-                    && !names_it
                     && !self.findings.iter().any(is_blamed)
             }
             _ => false,

@@ -84,13 +84,11 @@ impl Relations<'_> {
         let is_work = |finding: &Finding| finding.measure() == Some(Measure::OwnTime);
         match (one.symptom, two.symptom) {
             _ if !self.is_during(one, two) && !self.is_during(two, one) => false,
-            _ if one.is_silence() != two.is_silence() && self.are_many_silent() => is_together,
             _ if have_one_source(one, two) => true,
             (Symptom::Errors { group: Some(_), .. }, Symptom::Errors { group: Some(_), .. }) => {
                 let [first, second] =
                     [one, two].map(|it| it.statement(self.timeline).unwrap_or_default());
                 self.waits(one) && self.waits(two)
-                    || self.is_of_calls(one) && self.is_of_calls(two)
                     || self.timeline.names.are_alike(first, second)
                     || self.share_operation(one, two)
                         && is_together
@@ -131,11 +129,6 @@ impl Relations<'_> {
         finding.failure(self.timeline).is_some_and(|failure| {
             failure.kind == FailureKind::OfCaller || failure.code.is_some_and(|code| code > 500)
         })
-    }
-
-    fn is_of_calls(&self, finding: &Finding) -> bool {
-        let mut hurt = finding.rise.hurt.iter();
-        hurt.any(|point| point.call.is_some() || self.timeline.visit(point).is_unanswered)
     }
 
     /// Whether the hurt visits of two findings may have an operation in common.

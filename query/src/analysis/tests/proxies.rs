@@ -1,0 +1,126 @@
+//! Tests services that only log, behind a proxy. `nginx` sends each second request to `orders`,
+//! which calls `stock`, and the others to `stock` itself. Both have two instances.
+
+use needle_storage::model::{CommonFields, Log, Record, Severity, Value};
+
+use super::Case;
+use crate::response::Cause;
+use crate::tests::test_shop::at_minute;
+
+/// The faults begin with this request, in minute 90.
+const FIRST_BAD: u32 = 900;
+
+/// The logs of one request.
+struct Request {
+    number: u32,
+    logs: Vec<Record>,
+}
+
+impl Request {
+    fn entry(&self) -> &'static str {
+        if self.number.is_multiple_of(2) { "orders" } else { "stock" }
+    }
+
+    fn instance(&self) -> u32 {
+        self.number / 2 % 2
+    }
+
+    fn address(&self, service: &str) -> String {
+        format!("10.0.{}.{}:80", u32::from(service == "stock"), 7 + self.instance())
+    }
+
+    fn log(&mut self, service: &str, ms: i64, severity: Severity, pairs: &[(&str, &str)]) {
+        let pod = format!("{service}-{}", self.instance());
+        let pod = Some(("pod", pod.as_str())).filter(|_| service != "nginx");
+        let pairs = pairs.iter().copied().chain(pod);
+        let common = CommonFields {
+            time: at_minute(f64::from(self.number) / 10.0).saturating_add_signed(ms * 1_000_000),
+            service: service.to_owned(),
+            request_ids: vec![format!("req-7f3a9c1e-{}", self.number)],
+            attributes: pairs.map(|(key, text)| (key.into(), Value::String(text.into()))).collect(),
+            ..CommonFields::default()
+        };
+        let body = Some(Value::String("request".to_owned()));
+        self.logs.push(Record::Log(Log { common, severity, body, ..Log::default() }));
+    }
+
+    fn fail(&mut self, service: &str, error: &str) {
+        self.log(service, 20, Severity::ERROR, &[("error", error)]);
+        self.answer(service, "500");
+    }
+
+    /// Adds the access line of a service.
+    fn answer(&mut self, service: &str, status: &str) {
+        let path = format!("/{}", self.entry());
+        let upstream = self.address(self.entry());
+        let mut pairs = vec![("method", "GET"), ("path", &path), ("status", status)];
+        let (end_ms, duration_ms) = match service {
+            "nginx" => (41, "40"),
+            "orders" => (36, "30"),
+            _ => (25, "10"),
+        };
+        pairs.push(("duration_ms", duration_ms));
+        pairs.extend((service == "nginx").then_some(("upstream_addr", upstream.as_str())));
+        self.log(service, end_ms, Severity::INFO, &pairs);
+    }
+}
+
+/// The only cause. `fault` writes the logs of a request that it hits, and says whether it does.
+fn cause_of(fault: impl Fn(&mut Request) -> bool) -> Cause {
+    let logs = |number: u32| {
+        let mut request = Request { number, logs: Vec::new() };
+        if number < FIRST_BAD || !fault(&mut request) {
+            request.answer("stock", "200");
+            if request.entry() == "orders" {
+                request.answer("orders", "200");
+            }
+            request.answer("nginx", "200");
+        }
+        request.logs
+    };
+    let causes = Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why().causes;
+    let [cause] = &causes[..] else { panic!("{causes:#?}") };
+    cause.clone()
+}
+
+#[test]
+fn the_address_in_an_error_is_the_service_that_a_proxy_reaches_there() {
+    let cause = cause_of(|request| {
+        if request.entry() == "orders" {
+            request.fail("orders", &format!("connect ECONNREFUSED {}", request.address("stock")));
+            request.answer("nginx", "500");
+        } else {
+            request.answer("nginx", "502");
+        }
+        true
+    });
+    assert_eq!((cause.service.as_str(), cause.requests), ("stock", 300), "{cause:#?}");
+    assert!(cause.summary.contains("ECONNREFUSED"), "{cause:#?}");
+}
+
+#[test]
+fn an_instance_that_does_not_answer_is_named_with_its_address() {
+    let cause = cause_of(|request| {
+        let is_hit = request.entry() == "orders" && request.instance() == 1;
+        if is_hit {
+            request.answer("nginx", "504");
+        }
+        is_hit
+    });
+    assert!(cause.summary.contains("HTTP 504 for 10.0.0.8:80"), "{cause:#?}");
+    assert_eq!(cause.culprit.unwrap().instance.as_deref(), Some("orders-1"));
+}
+
+#[test]
+fn a_pool_that_times_out_belongs_to_the_database_that_another_service_cannot_reach() {
+    let cause = cause_of(|request| {
+        let error = match request.entry() {
+            "orders" => "connect ECONNREFUSED 10.0.2.1:5432",
+            _ => "PoolTimeout: no connection after 3 s",
+        };
+        request.fail(request.entry(), error);
+        request.answer("nginx", "500");
+        true
+    });
+    assert_eq!((cause.service.as_str(), cause.requests), ("10.0.2.1:5432", 300), "{cause:#?}");
+}
