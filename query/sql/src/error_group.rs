@@ -154,6 +154,11 @@ Traceback (most recent call last):
 psycopg.errors.QueryCanceled: canceling statement
 CONTEXT: while locking
 => psycopg.errors.QueryCanceled < app/web.py post < app/web.py post
+Traceback (most recent call last):
+  File "C:\app\web.py", line 3, in post
+socket.timeout: timed out
+DETAIL: none
+=> socket.timeout < app\web.py post
 TypeError: x is undefined
     at async pay (/app/cart/index.js:3:9)
     at /app/dist/main.3f9a1c2b.js:1:2
@@ -200,7 +205,7 @@ ORA-01017: denied
             assert_eq!(group.replace(FRAME_START, " < "), expected);
             cases += 1;
         }
-        assert_eq!(cases, 14);
+        assert_eq!(cases, 15);
     }
 
     #[test]

@@ -52,9 +52,9 @@ static TYPE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Python names an exception of any class at the start of a line (`format_exception_only` in
-/// `traceback`). Libraries have names such as `PoolTimeout` and `UndefinedColumn`.
+/// `traceback`). Libraries have names such as `PoolTimeout` and `socket.timeout`.
 static PYTHON_TYPE: LazyLock<Regex> =
-    LazyLock::new(|| constant(r"(?m)^((?:\w+\.)*[A-Z]\w*)(?::|\r?$)"));
+    LazyLock::new(|| constant(r"(?m)\n([A-Za-z_][\w.<>]*)(?::|\r?$)"));
 
 /// The number of the line in a frame.
 static LINE: LazyLock<Regex> =

@@ -65,7 +65,9 @@ impl<'r> RecordError<'r> {
             "" | "true" | "false" => thrown().unwrap_or_else(|| first_line(self.stack).to_owned()),
             stated => first_line(stated).to_owned(),
         };
-        Some(reason).filter(|reason| !self.message().contains(reason))
+
+        // The type of JavaScript's plain errors adds nothing.
+        Some(reason).filter(|reason| !self.message().contains(reason) && reason != "Error")
     }
 
     fn text(&self) -> ErrorText<'_> {
@@ -93,6 +95,7 @@ mod tests {
             ("unhandled exception", "exception", traceback, Some("OSError: full")),
             (&format!("job failed\n{traceback}"), "job", "7", Some("OSError: full")),
             ("failed", "stack", "Gone: no cart\n    at pay (/a.js:1:1)", Some("Gone: no cart")),
+            ("no cart", "stack", "Error: no cart\n    at pay (/a.js:1:1)", None),
             ("failed", "error", "true", None),
         ] {
             let attributes = vec![(key.to_owned(), Value::String(value.to_owned()))];
