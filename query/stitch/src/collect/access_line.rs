@@ -191,6 +191,13 @@ pub(super) fn duration_in(attributes: &Attributes) -> Option<i64> {
     stated_duration(attributes).filter(|nanos| (0..1_000_000_000 * SECOND_NS).contains(nanos))
 }
 
+/// Whether a log record has an HTTP status and a duration. Its request may be only in its message.
+pub(super) fn is_response(attributes: &Attributes) -> bool {
+    let is_status =
+        |(key, value): &(String, Value)| matches!(value, Value::Int(100..600)) && STATUS.has(key);
+    attributes.iter().any(is_status) && duration_in(attributes).is_some()
+}
+
 /// The value of an attribute, unless it is a placeholder.
 fn text_of(attributes: &Attributes, key: &str) -> Option<String> {
     let (_, value) = attributes.iter().find(|(name, _)| name == key)?;

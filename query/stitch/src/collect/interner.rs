@@ -9,7 +9,7 @@ use needle_api::TargetKind;
 use needle_model::labels::LabelSource;
 use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span};
 
-use super::access_line::AccessLine;
+use super::access_line::{AccessLine, is_response};
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, URL_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::duplicate_statements::Text;
@@ -68,6 +68,7 @@ impl SourceInterner {
             source: self.source(common, &attributes),
             attributes,
             access: AccessLine::of(common.time, &common.attributes).map(Arc::new),
+            is_response: is_response(&common.attributes),
             url_host: self.url_host(&common.attributes),
             placement: LogPlacement::Named,
         }

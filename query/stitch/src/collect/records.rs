@@ -92,6 +92,8 @@ pub struct LogHeader {
     pub(crate) attributes: Attributes,
     /// The request, if the record is an access line.
     pub(crate) access: Option<Arc<AccessLine>>,
+    /// Whether it has an HTTP status and a duration, as a line at the end of a request does.
+    pub(crate) is_response: bool,
     /// The host of the URL that it names, with its port and in lower case.
     pub(crate) url_host: Option<Arc<str>>,
     /// How it came to its node.

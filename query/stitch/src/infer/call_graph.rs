@@ -56,6 +56,8 @@ pub(super) struct Piece {
     pub(super) time: Interval,
     /// Whether its line names an upstream.
     pub(super) is_proxy: bool,
+    /// Whether it ends with a response, so that somebody has called it.
+    pub(super) is_request: bool,
 }
 
 /// Counts the requests in which a callee lies so to a possible caller.
@@ -124,7 +126,9 @@ impl Piece {
                 repetition: pieces.iter().filter(is_alike).count(),
             };
             let is_proxy = node.access.as_ref().is_some_and(|line| line.role != Role::Server);
-            pieces.push(Piece { node: at, name, time, is_proxy });
+            let is_request =
+                node.access.is_some() || node.logs.last().is_some_and(|log| log.is_response);
+            pieces.push(Piece { node: at, name, time, is_proxy, is_request });
         }
         pieces
     }
@@ -135,6 +139,10 @@ impl Piece {
 
     pub(super) fn begins_during(&self, other: &Piece) -> bool {
         self.begins_after(other) && self.time.start.since(other.time.end) <= ROUNDING_NS
+    }
+
+    pub(super) fn begins_after_end_of(&self, other: &Piece) -> bool {
+        other.time.end.since(self.time.start) <= ROUNDING_NS
     }
 
     pub(super) fn lies_within(&self, other: &Piece) -> bool {
@@ -151,9 +159,10 @@ impl Piece {
         self.time.end.since(self.time.start) / MILLISECOND_NS
     }
 
-    /// The time of its last log up to a time that is no access line.
+    /// The time of its last log up to a time that is no response.
     fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
-        let messages = tree.nodes[self.node].logs.iter().filter(|log| log.access.is_none());
+        let logs = tree.nodes[self.node].logs.iter();
+        let messages = logs.filter(|log| log.access.is_none() && !log.is_response);
         messages.map(|log| log.time).filter(|time| time.since(until) <= ROUNDING_NS).max()
     }
 }

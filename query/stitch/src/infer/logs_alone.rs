@@ -1,7 +1,8 @@
 //! Corrects a tree that has no spans, by what the times of one request cannot show.
 //!
 //! 1. Each piece goes under its usual caller in the [`CallGraph`] of its kind of request.
-//! 2. A piece goes under the one that has logged its URL. An address is a fact, and times are only
+//! 2. A request that no piece waits for goes under the job that logs after it.
+//! 3. A piece goes under the one that has logged its URL. An address is a fact, and times are only
 //!    evidence.
 
 use std::sync::Arc;
@@ -49,13 +50,61 @@ pub(crate) fn move_under_callers(tree: &mut Tree, read_graph: &mut ReadCallGraph
     let mut has_moved = move_above_later_parents(tree, &pieces);
     let kind = is_in_doubt(tree, &pieces).then(|| kind_of(tree, &pieces)).flatten();
     if let Some(graph) = kind.and_then(|kind| read_graph(&kind)) {
-        for callee in &pieces {
-            let Some(caller) = usual_caller(tree, &graph, &pieces, callee) else { continue };
+        has_moved |= move_by_graph(tree, &graph, &pieces);
+    }
+    move_under_named_callers(tree, &pieces) || has_moved
+}
+
+/// Moves each piece under its usual caller. Returns whether it has moved any.
+fn move_by_graph(tree: &mut Tree, graph: &CallGraph, pieces: &[Piece]) -> bool {
+    let mut has_moved = false;
+
+    // The requests of a job cannot have sent it.
+    let mut callers = Vec::from_iter(pieces);
+    for callee in pieces {
+        if let Some(job) = job_after(tree, graph, pieces, callee) {
+            let because = format!("no service waits for it, and {} logs next", job.name.service);
+            attach(tree, callee.node, job.node, Inference::placed("", &because, 0.6));
+            tree.nodes[job.node].start = tree.nodes[job.node].start.min(callee.time.start);
+            callers.retain(|other| other.node != callee.node);
+            has_moved = true;
+        } else if let Some(caller) = usual_caller(tree, graph, &callers, callee) {
             has_moved |= attach(tree, callee.node, caller.node, caller.inference);
             tree.nodes[callee.node].is_job = caller.sends_job;
         }
     }
-    move_under_named_callers(tree, &pieces) || has_moved
+    has_moved
+}
+
+/// The job that has made a request, if that job logs only at its end. Such a request follows the
+/// message of an application that does not wait for it.
+fn job_after<'p>(
+    tree: &Tree,
+    graph: &CallGraph,
+    pieces: &'p [Piece],
+    request: &Piece,
+) -> Option<&'p Piece> {
+    // Two access lines match by more than their times.
+    let node = &tree.nodes[request.node];
+    let is_upstream = node.access.is_some() && node.parent.is_some_and(|it| is_proxy(tree, it));
+    if !request.is_request || is_upstream {
+        return None;
+    }
+
+    let others = pieces.iter().filter(|other| other.name.service != request.name.service);
+    let timings = others.clone().filter_map(|other| graph.timing(other, request));
+    let mut earlier = timings.filter(|timing| timing.has(timing.began_after, ALWAYS));
+    let is_awaited = earlier.clone().any(|timing| timing.has(timing.ended_during, MOSTLY));
+    if is_awaited || !earlier.any(|timing| timing.has(timing.followed_message, MOSTLY)) {
+        return None;
+    }
+
+    let mut later = others.filter(|other| !other.is_request && other.begins_after_end_of(request));
+    later.find(|job| graph.timing(request, job).is_some_and(|it| it.has(it.began_after, ALWAYS)))
+}
+
+fn is_proxy(tree: &Tree, node: usize) -> bool {
+    tree.nodes[node].access.as_ref().is_some_and(|line| line.role != Role::Server)
 }
 
 /// A proxy with whole seconds takes the longest piece for its upstream, even a later job.
@@ -106,7 +155,7 @@ fn is_in_doubt(tree: &Tree, pieces: &[Piece]) -> bool {
 fn usual_caller(
     tree: &Tree,
     graph: &CallGraph,
-    pieces: &[Piece],
+    pieces: &[&Piece],
     callee: &Piece,
 ) -> Option<Caller> {
     // Other requests cannot refute a parent that they lack, or a request that was passed on.
@@ -126,8 +175,8 @@ fn usual_caller(
     let is_earlier = |it: &&Piece| {
         it.name.service != callee.name.service && callee.begins_after(it) && !is_above_parent(it)
     };
-    let timed =
-        pieces.iter().filter(is_earlier).filter_map(|it| Some((it, graph.timing(it, callee)?)));
+    let timed = pieces.iter().copied().filter(is_earlier);
+    let timed = timed.filter_map(|it| Some((it, graph.timing(it, callee)?)));
     let earlier = Vec::from_iter(timed.filter(|(_, it)| it.has(it.began_after, ALWAYS)));
     let waiting = earlier.iter().filter(|(it, timing)| waits(tree, graph, it, callee, *timing));
     if let Some((caller, timing)) = innermost(tree, graph, waiting) {
@@ -236,11 +285,18 @@ fn attach(tree: &mut Tree, callee: usize, caller: usize, inference: Inference) -
         return false;
     }
 
-    // The caller stood below its callee, so it takes the place of the callee.
+    // The caller stood below its callee, so it takes the place of the callee. Its proxies and the
+    // nodes that began before the callee stay above it.
     if tree.is_ancestor(callee, caller) {
-        tree.nodes[caller].parent = parent;
-        tree.nodes[caller].inferred = tree.nodes[callee].inferred.take();
-        tree.nodes[caller].candidates.clear();
+        let stays = |above: &usize| {
+            let is_earlier = tree.nodes[*above].start < tree.nodes[callee].start;
+            *above != callee && (is_earlier || is_proxy(tree, *above))
+        };
+        let above = |node: &usize| tree.nodes[*node].parent.filter(stays);
+        let top = std::iter::successors(Some(caller), above).last().unwrap_or(caller);
+        tree.nodes[top].parent = parent;
+        tree.nodes[top].inferred = tree.nodes[callee].inferred.take();
+        tree.nodes[top].candidates.clear();
     }
     let node = &mut tree.nodes[callee];
     node.parent = Some(caller);

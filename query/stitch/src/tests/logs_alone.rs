@@ -106,6 +106,62 @@ fn parallel_calls_of_nearly_equal_length_stand_beside_each_other() {
 }
 
 #[test]
+fn the_long_request_of_a_job_is_no_caller_of_the_sender() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        let job_ms = 140 + number * 7 % 200;
+        proxied(&mut shop, "/orders", 101, 21);
+        served(&mut shop, "api", "/api", 102, 19);
+        shop.log("api", 119, "job queued").log("worker", job_ms, "job started");
+        served(&mut shop, "mail", "/mail", job_ms + 5, 25);
+        shop.log("worker", job_ms + 40, "job done");
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["api > worker", "nginx > api", "worker > mail"]);
+    }
+}
+
+#[test]
+fn a_job_that_logs_only_its_end_stands_above_its_request() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        served(&mut shop, "orders", "/new", 101, 20);
+        shop.log("orders", 119, "job queued");
+        served(&mut shop, "users", "/address", 121 + number % 3, 8);
+        shop.log("mailer", 135, "job done");
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["mailer > users", "orders > mailer"]);
+    }
+}
+
+#[test]
+fn a_proxy_with_whole_seconds_stays_above_a_caller_that_leaves_a_long_call() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        proxied(&mut shop, "/rides", 983, 17);
+        served(&mut shop, "rides", "/rides", 1_287, 17);
+        served(&mut shop, "docks", "/release", 1_294, if number < 16 { 4 } else { 2_005 });
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["nginx > rides", "rides > docks"]);
+    }
+}
+
+#[test]
+fn logs_begin_with_the_request_whose_status_and_duration_they_state() {
+    let mut shop = Shop::default();
+    shop.log("users", 2_101, "timed out").log("users", 2_102, "GET /users/7");
+    for (key, value) in [("statusCode", 500), ("responseTime", 2_001)] {
+        shop.edit(|it| it.attributes.push((key.to_owned(), Value::Int(value))));
+    }
+    assert_eq!(alone(&shop).nodes[0].duration_ns, 2_001 * MS as i64);
+}
+
+#[test]
 fn a_proxy_stands_above_an_upstream_that_logs_a_longer_time() {
     let mut shop = Shop::default();
     proxied(&mut shop, "/cart", 101, 30);

@@ -173,9 +173,12 @@ impl TreeNode {
         offset_ns: i64,
     ) -> TreeNode {
         let times = || logs.iter().map(|log| log.time);
+        let start_of =
+            |log: &LogHeader| if log.is_response { log.request_range().0 } else { log.time };
+        let starts = logs.iter().map(start_of);
         let (start, end) = match logs.as_slice() {
             [log] => log.request_range(),
-            _ => (times().min().unwrap_or_default(), times().max().unwrap_or_default()),
+            _ => (starts.min().unwrap_or_default(), times().max().unwrap_or_default()),
         };
         TreeNode {
             service: service.clone(),
