@@ -37,7 +37,9 @@ pub(super) fn cause(
     let is_own = |finding: &Finding| finding.blame.culprit == first.blame.culprit;
     let errors = errors.filter(|(finding, failure)| is_own(finding) || failure.has_text);
     let error = errors.min_by_key(|(_, failure)| !failure.has_text).map(|(finding, _)| finding);
-    let silence = incident.own().find(|finding| finding.is_silence());
+    // A service that falls silent with a bare address is often what listens there.
+    let is_bare = error_text::Address::of(&text(first.blame.culprit.name())).is_numeric();
+    let silence = incident.findings.iter().find(|it| it.is_silence() && (is_own(it) || is_bare));
     let work = incident.own().find(|finding| finding.measure() == Some(Measure::OwnTime));
     let queue = incident.own().find(|finding| matches!(finding.measure(), Some(Measure::Queue(_))));
     let others = [work, queue, error, silence]

@@ -110,7 +110,7 @@ pub(super) struct Details {
     pub(super) link: Option<SpanId>,
     /// By the status of a span or of a response.
     pub(super) failure: Option<Failure>,
-    /// By the level of a log, or by an exception.
+    /// By the level of a log, by an exception, or by an error beside a failed status.
     pub(super) error: Option<Failure>,
     pub(super) is_match: bool,
 }
@@ -239,7 +239,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                 record: (view.record_id(row), view.time(row)),
                 is_match,
             };
-            if !matches!(sign, FailureSign::Code(_)) {
+            if kind == FailureKind::Logged || !matches!(sign, FailureSign::Code(_)) {
                 add_texts(&mut failure, &view.record(row), names);
             }
             failure
@@ -259,10 +259,16 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                 let by_code =
                     of_code.zip(code).map(|(kind, code)| failure(kind, FailureSign::Code(code)));
                 let sign = match view.signal {
-                    Signal::Logs => FailureSign::Level,
-                    Signal::Spans => FailureSign::Exception,
+                    Signal::Spans => has_error.then_some(FailureSign::Exception),
+                    Signal::Logs if has_error => Some(FailureSign::Level),
+                    // pino-http logs a failed request with its `err` at the level info, unless
+                    // `customLogLevel` is set (its README).
+                    Signal::Logs => code
+                        .filter(|code| *code >= 500)
+                        .filter(|_| RecordError::of(&view.record(row)).reason().is_some())
+                        .map(FailureSign::Code),
                 };
-                (by_code, has_error.then(|| failure(FailureKind::Logged, sign)))
+                (by_code, sign.map(|sign| failure(FailureKind::Logged, sign)))
             }
         }
     }

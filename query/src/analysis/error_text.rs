@@ -75,6 +75,8 @@ impl<'t> Address<'t> {
 
     /// The address of the failed call that a line is about. A name counts before a number.
     pub(super) fn in_error(line: &'t str) -> Option<Address<'t>> {
+        // nginx ends with the client's header (`ngx_http_log_error_handler` in ngx_http_request.c).
+        let line = line.split_once(", host: \"").map_or(line, |(before, _)| before);
         let named = HOST.captures(line).and_then(|found| found.iter().flatten().nth(1));
         let named = named.filter(|name| !name.as_str().starts_with("localhost"));
         // Go writes the local end of a connection first.
@@ -155,6 +157,12 @@ mod tests {
             // Node.js: lib/internal/errors.js.
             ("getaddrinfo ENOTFOUND stock", Some("stock")),
             ("connect ECONNREFUSED 10.0.0.7:80", Some("10.0.0.7:80")),
+            // nginx's error log.
+            (
+                "connect() failed (111: Connection refused), client: 10.0.0.1, upstream: \
+                 \"http://10.0.0.7:80/\", host: \"10.0.0.2:8080\"",
+                Some("10.0.0.7:80"),
+            ),
             // Messages that applications word themselves.
             ("dial tcp stock:8080: connect: connection refused", Some("stock:8080")),
             ("failed to connect to host=pg-main user=app", Some("pg-main")),

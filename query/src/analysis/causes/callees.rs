@@ -18,7 +18,17 @@ const UPSTREAM_CODES: RangeInclusive<u16> = 502..=504;
 const INTERNAL_DOMAINS: [&str; 4] = [".svc", ".local", ".internal", ".consul"];
 
 /// The service behind each of some targets and hosts.
-pub(super) type Hosts = HashMap<Name, Name, ahash::RandomState>;
+type Hosts = HashMap<Name, Name, ahash::RandomState>;
+
+/// Tells which service an address stands for.
+#[derive(Debug)]
+pub(super) struct Addresses {
+    /// Those whose host has the name of a service.
+    pub(super) hosts: Hosts,
+    /// Those to which proxies send requests, for each caller of their service. A loopback address
+    /// means another process on each machine, so it counts for no other service.
+    pub(super) upstreams: HashMap<(Name, Name), Name, ahash::RandomState>,
+}
 
 /// How a service makes a call.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -37,21 +47,19 @@ enum Way {
 #[derive(Default)]
 struct Answers(HashMap<(Name, Way), HashMap<Name, u32, ahash::RandomState>, ahash::RandomState>);
 
-/// Adds the visits of services that have not answered. Returns the services that hosts name.
-pub(super) fn complete(requests: &mut [Request], names: &Names) -> Hosts {
+/// Adds the visits of services that have not answered.
+pub(super) fn complete(requests: &mut [Request], names: &Names) -> Addresses {
     let hosts = services_of_hosts(names, requests);
     let answers = Answers::of(requests);
-    let listeners = answers.listeners();
+    let upstreams = answers.upstreams();
     let callees = answers.callees_by_name(names);
     let callee_of = |caller: Name, failure: &Failure| {
         if failure.address.is_some() && !Address::of(names.text(failure.address)).is_numeric() {
             return hosts.get(&failure.address).copied();
         }
-
-        // A loopback address means another process on each machine, so the callee must be known.
-        let listener = listeners.get(&failure.address).map(|service| names.text(*service));
-        let words = error_text::words_of_failed_call(names.text(failure.statement));
-        listener.into_iter().chain(words).find_map(|name| callees.get(&(caller, name)).copied())
+        let mut words = error_text::words_of_failed_call(names.text(failure.statement));
+        let named = || words.find_map(|word| callees.get(&(caller, word)));
+        upstreams.get(&(caller, failure.address)).or_else(named).copied()
     };
     for request in requests {
         let mut unanswered = named_in_logs(request, callee_of);
@@ -59,7 +67,7 @@ pub(super) fn complete(requests: &mut [Request], names: &Names) -> Hosts {
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
     }
-    hosts
+    Addresses { hosts, upstreams }
 }
 
 /// The endpoints whose host begins with the name of a service, as `stock.shop.svc:8080` does.
@@ -140,8 +148,8 @@ impl Answers {
         all.collect()
     }
 
-    /// The services that answer at the addresses to which proxies send requests.
-    fn listeners(&self) -> Hosts {
+    /// [`Addresses::upstreams`].
+    fn upstreams(&self) -> HashMap<(Name, Name), Name, ahash::RandomState> {
         let listener = |(proxy, way): &(Name, Way)| match way {
             Way::Upstream(address) => Some((*address, self.usual_callee(*proxy, &[*way])?)),
             _ => None,
@@ -152,7 +160,19 @@ impl Answers {
 
         // The sidecars of all services send to the same loopback address.
         let by_address = all.chunk_by(|one, other| one.0 == other.0);
-        by_address.filter(|services| services.len() == 1).map(|only| only[0]).collect()
+        let mut addresses: HashMap<Name, Vec<Name>> = HashMap::new();
+        for (address, service) in by_address.filter(|same| same.len() == 1).flatten() {
+            addresses.entry(*service).or_default().push(*address);
+        }
+
+        let mut upstreams = HashMap::default();
+        for ((caller, _), callees) in &self.0 {
+            for callee in callees.keys() {
+                let own = addresses.get(callee).into_iter().flatten();
+                upstreams.extend(own.map(|address| ((*caller, *address), *callee)));
+            }
+        }
+        upstreams
     }
 
     /// The usual callee by the first way that was ever answered.

@@ -27,7 +27,11 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
         }
         // The callee of a failed call is known already.
         let address = address.filter(|_| !finding.is_on_the_way());
-        if let Some(target) = address.and_then(|it| target_at(timeline, finding, it, &addresses)) {
+        if let Some(callee) = address.and_then(|it| timeline.callee_at(finding.service, it)) {
+            finding.blame = Blame::inferred(Culprit::Service(callee));
+        } else if let Some(target) =
+            address.and_then(|it| target_at(timeline, finding, it, &addresses))
+        {
             finding.blame = Blame::inferred(Culprit::Target(target));
             blamed.push(finding);
         }

@@ -34,8 +34,7 @@ pub(crate) struct Timeline {
     pub(crate) counted_from: UnixNanos,
     /// The groups of errors that the times before the range have only once.
     pub(crate) single_errors: usize,
-    /// The services that the hosts of some targets name.
-    hosts: callees::Hosts,
+    addresses: callees::Addresses,
     /// For each request and for the end, the sum of the weights before it.
     weights: Vec<f64>,
     /// The numbers of those that are no background journeys.
@@ -74,7 +73,7 @@ impl Timeline {
     pub(crate) fn new(names: Names, mut requests: Vec<Request>, periods: Periods) -> Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
-        let hosts = callees::complete(&mut requests, &names);
+        let addresses = callees::complete(&mut requests, &names);
         pool_rare_routes(&mut requests);
         let sums = requests.iter().scan(0.0, |sum, request| {
             *sum += f64::from(request.weight);
@@ -90,7 +89,7 @@ impl Timeline {
             periods,
             counted_from,
             single_errors: 0,
-            hosts,
+            addresses,
             weights,
             served,
         }
@@ -123,7 +122,12 @@ impl Timeline {
 
     /// The service behind a target whose records join no call to it.
     pub(crate) fn service_of(&self, target: Name) -> Option<Name> {
-        self.hosts.get(&target).copied()
+        self.addresses.hosts.get(&target).copied()
+    }
+
+    /// The callee of a service that proxies reach at an address.
+    pub(crate) fn callee_at(&self, caller: Name, address: Name) -> Option<Name> {
+        self.addresses.upstreams.get(&(caller, address)).copied()
     }
 
     /// The outside call of a point.

@@ -13,6 +13,8 @@ const FIRST_BAD: u32 = 900;
 /// The logs of one request.
 struct Request {
     number: u32,
+    /// How much longer than usual its services take.
+    added_ms: i64,
     logs: Vec<Record>,
 }
 
@@ -33,6 +35,7 @@ impl Request {
         let pod = format!("{service}-{}", self.instance());
         let pod = Some(("pod", pod.as_str())).filter(|_| service != "nginx");
         let pairs = pairs.iter().copied().chain(pod);
+        let ms = ms + self.added_ms;
         let common = CommonFields {
             time: at_minute(f64::from(self.number) / 10.0).saturating_add_signed(ms * 1_000_000),
             service: service.to_owned(),
@@ -49,26 +52,32 @@ impl Request {
         self.answer(service, "500");
     }
 
-    /// Adds the access line of a service.
     fn answer(&mut self, service: &str, status: &str) {
+        self.answer_with(service, &[("status", status)]);
+    }
+
+    /// Adds the access line of a service.
+    fn answer_with(&mut self, service: &str, outcome: &[(&str, &str)]) {
         let path = format!("/{}", self.entry());
         let upstream = self.address(self.entry());
-        let mut pairs = vec![("method", "GET"), ("path", &path), ("status", status)];
+        let mut pairs = vec![("method", "GET"), ("path", &path)];
+        pairs.extend(outcome);
         let (end_ms, duration_ms) = match service {
-            "nginx" => (41, "40"),
-            "orders" => (36, "30"),
-            _ => (25, "10"),
+            "nginx" => (41, 40),
+            "orders" => (36, 30),
+            _ => (25, 10),
         };
-        pairs.push(("duration_ms", duration_ms));
+        let duration_ms = (duration_ms + self.added_ms).to_string();
+        pairs.push(("duration_ms", &duration_ms));
         pairs.extend((service == "nginx").then_some(("upstream_addr", upstream.as_str())));
         self.log(service, end_ms, Severity::INFO, &pairs);
     }
 }
 
-/// The only cause. `fault` writes the logs of a request that it hits, and says whether it does.
-fn cause_of(fault: impl Fn(&mut Request) -> bool) -> Cause {
+/// `fault` writes the logs of a request that it hits, and says whether it does.
+fn causes_of(fault: impl Fn(&mut Request) -> bool) -> Vec<Cause> {
     let logs = |number: u32| {
-        let mut request = Request { number, logs: Vec::new() };
+        let mut request = Request { number, added_ms: 0, logs: Vec::new() };
         if number < FIRST_BAD || !fault(&mut request) {
             request.answer("stock", "200");
             if request.entry() == "orders" {
@@ -78,7 +87,12 @@ fn cause_of(fault: impl Fn(&mut Request) -> bool) -> Cause {
         }
         request.logs
     };
-    let causes = Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why().causes;
+    Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why().causes
+}
+
+/// The only cause.
+fn cause_of(fault: impl Fn(&mut Request) -> bool) -> Cause {
+    let causes = causes_of(fault);
     let [cause] = &causes[..] else { panic!("{causes:#?}") };
     cause.clone()
 }
@@ -112,15 +126,61 @@ fn an_instance_that_does_not_answer_is_named_with_its_address() {
 }
 
 #[test]
-fn a_pool_that_times_out_belongs_to_the_database_that_another_service_cannot_reach() {
+fn the_error_in_an_access_line_counts_whatever_its_level() {
     let cause = cause_of(|request| {
-        let error = match request.entry() {
-            "orders" => "connect ECONNREFUSED 10.0.2.1:5432",
-            _ => "PoolTimeout: no connection after 3 s",
-        };
-        request.fail(request.entry(), error);
+        request.answer_with(request.entry(), &[("status", "500"), ("err.message", "disk is full")]);
         request.answer("nginx", "500");
         true
     });
-    assert_eq!((cause.service.as_str(), cause.requests), ("10.0.2.1:5432", 300), "{cause:#?}");
+    assert!(cause.summary.contains("disk is full"), "{cause:#?}");
+}
+
+#[test]
+fn the_error_log_of_a_proxy_names_the_upstream_although_a_retry_succeeds() {
+    let cause = cause_of(|request| {
+        if request.entry() == "orders" && request.instance() == 1 {
+            let error = "Connection refused, upstream: \"http://10.0.0.8:80/\", host: \"10.9.9.9\"";
+            request.log("nginx", 2, Severity::ERROR, &[("error", error)]);
+        }
+        false
+    });
+    assert!(cause.summary.starts_with("orders does not answer."), "{cause:#?}");
+    assert!(cause.summary.contains("10.0.0.8:80"), "{cause:#?}");
+}
+
+#[test]
+fn a_timeout_without_an_address_belongs_to_the_callee_that_a_proxy_cannot_reach() {
+    let cause = cause_of(|request| {
+        request.added_ms = 4_000;
+        if request.entry() == "orders" {
+            request.fail("orders", "timeout of 4000ms exceeded");
+            request.answer("nginx", "500");
+        } else {
+            request.answer("nginx", "504");
+        }
+        true
+    });
+    assert_eq!((cause.service.as_str(), cause.requests), ("stock", 300), "{cause:#?}");
+}
+
+#[test]
+fn only_a_real_timeout_belongs_to_the_database_that_another_service_cannot_reach() {
+    for (error, added_ms, expected) in [
+        ("PoolTimeout: no connection after 3 s", 3_000, &["10.0.2.1:5432"][..]),
+        ("KeyError: 'timeout'", 0, &["10.0.2.1:5432", "stock"]),
+    ] {
+        let causes = causes_of(|request| {
+            if request.entry() == "orders" {
+                request.fail("orders", "connect ECONNREFUSED 10.0.2.1:5432");
+            } else {
+                request.added_ms = added_ms;
+                request.fail("stock", error);
+            }
+            request.answer("nginx", "500");
+            true
+        });
+        let mut services = Vec::from_iter(causes.iter().map(|cause| cause.service.as_str()));
+        services.sort_unstable();
+        assert_eq!(services, expected, "{causes:#?}");
+    }
 }

@@ -25,6 +25,10 @@ const FILLING_SHARE: f64 = 0.25;
 const SILENT_TOGETHER_MIN: usize = 3;
 /// A rare error in fewer requests is a part of any incident of its time.
 const RARE_APART_MIN: usize = 3;
+/// A timeout takes at least so long.
+const TIMEOUT_NS_MIN: i64 = 100_000_000;
+/// The users of one system notice its fault within about this time of each other.
+const USUAL_TIMEOUT_NS: i64 = 30_000_000_000;
 /// The slowest piece of a request has lost so many times the time of a piece that follows from it.
 const SLOWEST_FACTOR: i64 = 3;
 /// The usual outliers of a callee delay less than this share of the requests with added calls.
@@ -196,8 +200,19 @@ impl<'a> Relations<'a> {
         if !is_of_own_logs(finding) {
             return false;
         }
-        if matches!(origin.blame.culprit, Culprit::Target(_)) {
-            return self.waits(finding);
+
+        // A target is a shared system. So is a callee that does not answer, or that slows down a
+        // consumer.
+        let waits_too = self.has_waited(finding)
+            && !onset::is_apart(timeline, finding, origin, USUAL_TIMEOUT_NS);
+        let calls_it =
+            |it: &Point| timeline.visit(it).steps.contains(&Step::Callee(origin.service));
+        let is_backlog = matches!(finding.measure(), Some(Measure::Queue(_)));
+        let is_of_callee = (origin.is_on_the_way() || is_backlog && origin.measure().is_some())
+            && origin.blame.culprit == Culprit::Service(origin.service)
+            && finding.earlier.iter().any(calls_it);
+        if is_of_callee || matches!(origin.blame.culprit, Culprit::Target(_)) {
+            return waits_too;
         }
 
         // No record names the system, so the stronger finding stands for it.
@@ -205,9 +220,23 @@ impl<'a> Relations<'a> {
             let failure = it.failure(timeline).filter(|failure| failure.has_text)?;
             Some(failure.reason.or(failure.statement))
         };
-        let is_alike =
-            self.waits(finding) && self.waits(origin) || reason(finding) == reason(origin);
+        let is_alike = waits_too && self.has_waited(origin) || reason(finding) == reason(origin);
         other < at && is_of_own_logs(origin) && reason(origin).is_some() && is_alike
+    }
+
+    /// Whether a finding is a delay, or a timeout that has taken time. A `KeyError: 'timeout'` has
+    /// the word too.
+    fn has_waited(&self, finding: &Finding) -> bool {
+        // A visit with one log has no duration, and a request has only the times of its logs.
+        let timeline = self.timeline;
+        let duration_ns =
+            |it: &Point| timeline.visit(it).duration_ns.max(timeline.request(it).duration_ns);
+        let median_ns = |points: &[Point]| {
+            let mut durations = Vec::from_iter(points.iter().map(duration_ns));
+            if durations.is_empty() { 0 } else { percentile(&mut durations, 0.5) }
+        };
+        let lost_ns = || median_ns(&finding.rise.hurt) - median_ns(&finding.earlier);
+        finding.measure().is_some() || self.waits(finding) && lost_ns() >= TIMEOUT_NS_MIN
     }
 
     fn are_many_silent(&self) -> bool {

@@ -20,9 +20,9 @@ pub(super) fn is_together(timeline: &Timeline, one: &Finding, other: &Finding) -
     distance_ns(timeline, one, other) <= TOGETHER_NS
 }
 
-/// Whether two findings begin suddenly, at clearly different times. A fault that grows, such as a
+/// Whether two findings begin suddenly, more than `apart_ns` apart. A fault that grows, such as a
 /// leak, also shows its symptoms one after the other.
-pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding) -> bool {
+pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding, apart_ns: i64) -> bool {
     let distance_ns = distance_ns(timeline, one, other);
     let is_clear = |finding: &Finding| {
         let [first, .., last] = &finding.rise.hurt[..] else { return false };
@@ -32,5 +32,5 @@ pub(super) fn is_apart(timeline: &Timeline, one: &Finding, other: &Finding) -> b
             && finding.rise.evidence >= APART_EVIDENCE_MIN
             && !finding.grows()
     };
-    distance_ns > TOGETHER_NS && is_clear(one) && is_clear(other)
+    distance_ns > apart_ns && is_clear(one) && is_clear(other)
 }

@@ -3,7 +3,8 @@
 
 use std::collections::HashSet;
 
-use super::{Relations, onset};
+use super::Relations;
+use super::onset::{self, TOGETHER_NS};
 use crate::analysis::causes::finding::{Culprit, Finding, Symptom};
 use crate::analysis::causes::names::Name;
 use crate::analysis::causes::request::FailureKind;
@@ -64,7 +65,7 @@ impl Relations<'_> {
         let [_, later] = in_order(one, two);
         !have_one_source(one, two)
             && self.aspect(later) != Aspect::Capacity
-            && onset::is_apart(self.timeline, one, two)
+            && onset::is_apart(self.timeline, one, two, TOGETHER_NS)
     }
 
     /// Whether two findings have half of the requests of the smaller one in common.
@@ -89,6 +90,7 @@ impl Relations<'_> {
                 let [first, second] =
                     [one, two].map(|it| it.statement(self.timeline).unwrap_or_default());
                 self.waits(one) && self.waits(two)
+                    || one.is_on_the_way() && two.is_on_the_way()
                     || self.timeline.names.are_alike(first, second)
                     || self.share_operation(one, two)
                         && is_together
