@@ -69,7 +69,7 @@ pub(super) struct Timing {
     pub(super) began_after: u32,
     /// It began while the caller was at work.
     pub(super) began_during: u32,
-    /// It also ended in that time, and took no longer.
+    /// It also ended in that time, and was not the longer one.
     pub(super) ended_during: u32,
     /// The caller wrote the last message before it began.
     pub(super) followed_message: u32,

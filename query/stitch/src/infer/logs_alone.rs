@@ -92,10 +92,14 @@ fn job_after<'p>(
     }
 
     let others = pieces.iter().filter(|other| other.name.service != request.name.service);
-    let timings = others.clone().filter_map(|other| graph.timing(other, request));
-    let mut earlier = timings.filter(|timing| timing.has(timing.began_after, ALWAYS));
-    let is_awaited = earlier.clone().any(|timing| timing.has(timing.ended_during, MOSTLY));
-    if is_awaited || !earlier.any(|timing| timing.has(timing.followed_message, MOSTLY)) {
+    let timed = others.clone().filter_map(|other| Some((other, graph.timing(other, request)?)));
+    let mut earlier = timed.filter(|(_, timing)| timing.has(timing.began_after, ALWAYS));
+    let is_awaited = earlier.clone().any(|(_, timing)| timing.has(timing.ended_during, MOSTLY));
+
+    // A service without a response may still be waiting after its last log.
+    let sends_job =
+        |(other, it): (&Piece, Timing)| other.is_request && it.has(it.followed_message, MOSTLY);
+    if is_awaited || !earlier.any(sends_job) {
         return None;
     }
 

@@ -138,6 +138,20 @@ fn a_job_that_logs_only_its_end_stands_above_its_request() {
 }
 
 #[test]
+fn a_request_after_the_only_log_of_its_caller_is_none_of_a_later_job() {
+    let request = |_| {
+        let mut shop = Shop::default();
+        shop.log("web", 101, "received");
+        served(&mut shop, "orders", "/new", 105, 20);
+        shop.log("mailer", 135, "job done");
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert!(!callers.contains(&"mailer > orders".to_owned()), "{callers:?}");
+    }
+}
+
+#[test]
 fn a_proxy_with_whole_seconds_stays_above_a_caller_that_leaves_a_long_call() {
     let request = |number: i64| {
         let mut shop = Shop::default();
