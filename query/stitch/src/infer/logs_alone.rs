@@ -103,8 +103,11 @@ fn job_after<'p>(
         return None;
     }
 
+    // A request that writes the last message before a job may have sent that job.
+    let follows =
+        |it: Timing| it.has(it.began_after, ALWAYS) && !it.has(it.followed_message, MOSTLY);
     let mut later = others.filter(|other| !other.is_request && other.begins_after_end_of(request));
-    later.find(|job| graph.timing(request, job).is_some_and(|it| it.has(it.began_after, ALWAYS)))
+    later.find(|job| graph.timing(request, job).is_some_and(follows))
 }
 
 fn is_proxy(tree: &Tree, node: usize) -> bool {
@@ -177,7 +180,10 @@ fn usual_caller(
     let is_above_parent =
         |piece: &Piece| parent.is_none() && tree.is_ancestor(piece.node, callee.node);
     let is_earlier = |it: &&Piece| {
-        it.name.service != callee.name.service && callee.begins_after(it) && !is_above_parent(it)
+        it.name.service != callee.name.service
+            && callee.begins_after(it)
+            && (callee.is_request || callee.time.end >= it.time.start)
+            && !is_above_parent(it)
     };
     let timed = pieces.iter().copied().filter(is_earlier);
     let timed = timed.filter_map(|it| Some((it, graph.timing(it, callee)?)));
@@ -212,11 +218,17 @@ fn waits(tree: &Tree, graph: &CallGraph, caller: &Piece, callee: &Piece, timing:
 fn sender_of_job(tree: &Tree, graph: &CallGraph, earlier: &[(&Piece, Timing)]) -> Option<Caller> {
     let applications = earlier.iter().filter(|(piece, _)| !piece.is_proxy);
     let at_work = applications.clone().filter(|(_, it)| it.has(it.began_during, OFTEN));
+
+    // Of applications that work one after the other, the last one is the nearest to the job.
+    let is_last =
+        |piece: &Piece| applications.clone().all(|(it, _)| it.time.start <= piece.time.end);
     let last_writer = applications.clone().find(|(_, it)| it.has(it.followed_message, MOSTLY));
+    let last_writer = last_writer.filter(|(piece, _)| piece.is_request || is_last(piece));
+    let mut last = applications.clone().filter(|(piece, _)| is_last(piece));
     let (sender, because, confidence) = match (innermost(tree, graph, at_work), last_writer) {
         (Some((sender, _)), _) => (sender, "is often still at work when it begins", 0.8),
         (None, Some((sender, _))) => (*sender, "usually logs last before it begins", 0.6),
-        (None, None) => (applications.clone().next()?.0, "is the first application before it", 0.5),
+        (None, None) => (last.next()?.0, "is the last application before it", 0.5),
     };
     let because = format!("in similar requests {} {because}", sender.name.service);
     let inference = Inference::placed("", &because, confidence);

@@ -152,6 +152,25 @@ fn a_request_after_the_only_log_of_its_caller_is_none_of_a_later_job() {
 }
 
 #[test]
+fn of_applications_that_work_one_after_the_other_the_last_one_sends_a_job() {
+    let firsts: [fn(&mut Shop); 2] =
+        [|shop| served(shop, "auth", "/check", 61, 4), |shop| _ = shop.log("web", 100, "received")];
+    for first in firsts {
+        let request = |_| {
+            let mut shop = Shop::default();
+            first(&mut shop);
+            served(&mut shop, "orders", "/new", 101, 20);
+            shop.log("mailer", 235, "job done");
+            shop
+        };
+        for callers in callers_with_graph(request) {
+            assert!(callers.contains(&"orders > mailer".to_owned()), "{callers:?}");
+            assert!(!callers.contains(&"orders > web".to_owned()), "{callers:?}");
+        }
+    }
+}
+
+#[test]
 fn a_proxy_with_whole_seconds_stays_above_a_caller_that_leaves_a_long_call() {
     let request = |number: i64| {
         let mut shop = Shop::default();
