@@ -45,8 +45,11 @@ pub(super) fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) ->
     let for_users = if users > 1 { format!(" {word} {users} services") } else { String::new() };
     let is_of_own_service = culprit == Culprit::Service(first.service);
     let is_called = first.rise.hurt.last().is_some_and(|point| point.call.is_some());
-    let address = first.failure(timeline).map(|failure| failure.address);
-    let callee = address.and_then(|address| timeline.callee_at(first.service, address));
+    let address = first.failure(timeline).map_or(Name::NONE, |failure| failure.address);
+    let is_at_address = |service: Name| {
+        timeline.callee_at(first.service, address) == Some(service)
+            || address.is_some() && first.usually_calls(timeline, service)
+    };
     let what = match (culprit, first.symptom, first.blame.load) {
         (_, Symptom::Silent { .. }, _) if silent > 1 => {
             return Some(format!("{silent} services have fallen silent at the same time."));
@@ -64,7 +67,9 @@ pub(super) fn lead(timeline: &Timeline, incident: &Incident, kind: CauseKind) ->
             "probably gives wrong answers".to_owned()
         }
         (_, Symptom::MissingStep { .. }, _) => "probably does not answer".to_owned(),
-        (Culprit::Service(name), ..) if callee == Some(name) => "does not answer".to_owned(),
+        (Culprit::Service(name), ..) if is_at_address(name) => {
+            format!("does not answer at {}", timeline.names.text(address))
+        }
         (Culprit::Service(_), Symptom::Errors { kind: FailureKind::OfCaller, .. }, _) => {
             "cannot complete its calls".to_owned()
         }

@@ -216,6 +216,11 @@ impl Finding {
         self.failure(timeline).filter(|_| has_group).map(|failure| failure.statement)
     }
 
+    /// Whether its visits have called a service in the baseline.
+    pub(crate) fn usually_calls(&self, timeline: &Timeline, callee: Name) -> bool {
+        self.earlier.iter().any(|point| timeline.visit(point).steps.contains(&Step::Callee(callee)))
+    }
+
     pub(crate) fn is_silence(&self) -> bool {
         matches!(self.symptom, Symptom::Silent { .. })
     }

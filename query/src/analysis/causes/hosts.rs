@@ -12,6 +12,9 @@ const LOGGED_PROBABILITY_MAX: f64 = 0.85;
 
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
     let addresses = Vec::from_iter(findings.iter().map(|it| named_address(timeline, it)));
+    let of_callees = findings.iter().zip(&addresses).filter(|(it, _)| it.is_on_the_way());
+    let callees =
+        Vec::from_iter(of_callees.filter_map(|(it, address)| Some(((*address)?, it.service))));
     let mut blamed = Vec::new();
     for (finding, address) in findings.iter_mut().zip(&addresses) {
         let Blame { culprit, version, instance, .. } = finding.blame;
@@ -27,7 +30,7 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
         }
         // The callee of a failed call is known already.
         let address = address.filter(|_| !finding.is_on_the_way());
-        if let Some(callee) = address.and_then(|it| timeline.callee_at(finding.service, it)) {
+        if let Some(callee) = address.and_then(|it| service_at(timeline, finding, it, &callees)) {
             finding.blame = Blame::inferred(Culprit::Service(callee));
         } else if let Some(target) =
             address.and_then(|it| target_at(timeline, finding, it, &addresses))
@@ -55,10 +58,37 @@ fn named_address(timeline: &Timeline, finding: &Finding) -> Option<Name> {
         let of_calls = failures.filter(|it| Some(timeline.names.text(it.url_path)) != path);
         of_calls.map(|failure| failure.address).find(|address| address.is_some())
     };
-    let mut addresses = Vec::from_iter(finding.rise.hurt.iter().map(address_of));
-    addresses.sort_unstable();
-    let most = addresses.chunk_by(PartialEq::eq).find(|same| 2 * same.len() > addresses.len())?;
-    most[0].filter(|address| timeline.service_of(*address).is_none())
+    let most = majority(finding.rise.hurt.iter().map(address_of));
+    most.filter(|address| timeline.service_of(*address).is_none())
+}
+
+/// The service at an address: by the lines of a proxy, by the `callees` of other failed calls to
+/// it, or because it is still at work when the hurt visits time out.
+fn service_at(
+    timeline: &Timeline,
+    finding: &Finding,
+    address: Name,
+    callees: &[(Name, Name)],
+) -> Option<Name> {
+    let slow_callee = |point: &Point| {
+        let own = timeline.visit(point);
+        let visits = timeline.request(point).visits.iter();
+        let mut called =
+            visits.filter(|it| it.caller == Some(point.visit) && it.queued_ns.is_none());
+        let has_timed_out = own.failures.iter().any(|failure| failure.is_overload);
+        let callee = called.find(|callee| 2 * callee.duration_ns > own.duration_ns);
+        callee.filter(|_| has_timed_out).map(|callee| callee.service)
+    };
+    let of_others = || callees.iter().find(|(own, _)| *own == address).map(|(_, callee)| *callee);
+    let known = timeline.callee_at(finding.service, address).or_else(of_others);
+    known.or_else(|| majority(finding.rise.hurt.iter().map(slow_callee)))
+}
+
+/// The name that more than half of some rows have.
+fn majority(names: impl Iterator<Item = Option<Name>>) -> Option<Name> {
+    let mut names = Vec::from_iter(names);
+    names.sort_unstable();
+    names.chunk_by(PartialEq::eq).find(|same| 2 * same.len() > names.len())?[0]
 }
 
 /// The name of what listens at an address, unless spans show that it works during a finding.

@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 
 use super::finding::{Blame, Culprit, Finding, Symptom, best_of};
 use super::names::Name;
-use super::request::{Process, Step, Visit};
+use super::request::{Process, Request, Step, Visit};
 use super::rise::{Floor, Marks, Rise, Trials, add_point, among};
 use super::timeline::{Comparison, Point, Timeline};
 
@@ -191,6 +191,7 @@ impl Visits<'_> {
                 add_point(&mut trials, Point { value: 0, ..*point });
                 let calls_release = releases.contains(&(point.request, point.visit));
                 if !has_missing[point.value as usize]
+                    && !is_elsewhere(timeline.request(point), missing)
                     && !usual.is_release(timeline.visit(point), calls_release, comparison)
                 {
                     add_point(&mut marks, Point { value: 0, ..*point });
@@ -263,6 +264,13 @@ impl Usual {
             before.filter_map(|own| if let Step::Callee(it) = own { Some(*it) } else { None });
         callees.last().unwrap_or(Name::NONE)
     }
+}
+
+/// Whether a request without spans has a callee under another caller. Its tree is only inferred,
+/// and the inference may change with the time.
+fn is_elsewhere(request: &Request, missing: Step) -> bool {
+    let is_it = |visit: &Visit| Step::Callee(visit.service) == missing && !visit.is_unanswered;
+    !request.is_traced() && request.visits.iter().any(is_it)
 }
 
 /// Whether a step was skipped about as often from the start. The share of an optional step drifts,

@@ -50,6 +50,27 @@ fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
 }
 
 #[test]
+fn a_service_whose_inferred_caller_changes_is_not_skipped() {
+    let request = |number: u32| {
+        // From minute 90 on, `mail` logs after the end of `stock`, and so stands below `edge`.
+        let mail_ms = if number < 900 { 30 } else { 70 };
+        let times = [("edge", 1), ("stock", 11), ("mail", mail_ms), ("stock", 50), ("edge", 99)];
+        times.map(|(service, ms)| {
+            let common = CommonFields {
+                time: at_minute(f64::from(number) / 10.0).saturating_add_signed(ms * 1_000_000),
+                service: service.to_owned(),
+                request_ids: vec![format!("req-7f3a9c1e-{number}")],
+                ..CommonFields::default()
+            };
+            let body = Some(Value::String("request".to_owned()));
+            Record::Log(Log { common, severity: Severity::INFO, body, ..Log::default() })
+        })
+    };
+    let causes = Case::with(&Vec::from_iter((0..1_200).flat_map(request))).why().causes;
+    assert!(causes.is_empty(), "{causes:#?}");
+}
+
+#[test]
 fn one_new_reason_in_several_services_is_one_cause() {
     const FULL: &str = "disk full";
     for (errors, causes) in [([FULL, FULL], 1), ([FULL, "no template with that name"], 2)] {

@@ -144,8 +144,7 @@ fn the_error_log_of_a_proxy_names_the_upstream_although_a_retry_succeeds() {
         }
         false
     });
-    assert!(cause.summary.starts_with("orders does not answer."), "{cause:#?}");
-    assert!(cause.summary.contains("10.0.0.8:80"), "{cause:#?}");
+    assert!(cause.summary.starts_with("orders does not answer at 10.0.0.8:80."), "{cause:#?}");
 }
 
 #[test]
@@ -161,6 +160,21 @@ fn a_timeout_without_an_address_belongs_to_the_callee_that_a_proxy_cannot_reach(
         true
     });
     assert_eq!((cause.service.as_str(), cause.requests), ("stock", 300), "{cause:#?}");
+}
+
+#[test]
+fn the_address_of_a_timeout_is_the_callee_that_is_still_at_work() {
+    let cause = cause_of(|request| {
+        let is_hit = request.entry() == "orders";
+        if is_hit {
+            request.added_ms = 4_000;
+            request.answer("stock", "200");
+            request.fail("orders", "read tcp 10.96.0.3:8000: i/o timeout");
+            request.answer("nginx", "500");
+        }
+        is_hit
+    });
+    assert_eq!(cause.service, "stock", "{cause:#?}");
 }
 
 #[test]

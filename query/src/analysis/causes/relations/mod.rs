@@ -205,12 +205,10 @@ impl<'a> Relations<'a> {
         // consumer.
         let waits_too = self.has_waited(finding)
             && !onset::is_apart(timeline, finding, origin, USUAL_TIMEOUT_NS);
-        let calls_it =
-            |it: &Point| timeline.visit(it).steps.contains(&Step::Callee(origin.service));
         let is_backlog = matches!(finding.measure(), Some(Measure::Queue(_)));
         let is_of_callee = (origin.is_on_the_way() || is_backlog && origin.measure().is_some())
             && origin.blame.culprit == Culprit::Service(origin.service)
-            && finding.earlier.iter().any(calls_it);
+            && finding.usually_calls(timeline, origin.service);
         if is_of_callee || matches!(origin.blame.culprit, Culprit::Target(_)) {
             return waits_too;
         }
