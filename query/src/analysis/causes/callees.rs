@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use super::names::{Name, Names};
 use super::request::{Failure, FailureKind, Request, Visit};
 use crate::analysis::error_text::{self, Address};
-use crate::response::TargetKind;
+use crate::response::{CulpritKind, TargetKind};
 
 /// A call has a usual callee if this service has answered so many, and nearly all answered ones.
 const ANSWERS_MIN: u32 = 5;
@@ -63,7 +63,7 @@ pub(super) fn complete(requests: &mut [Request], names: &Names) -> Addresses {
     };
     for request in requests {
         let mut unanswered = named_in_logs(request, callee_of);
-        unanswered.extend(answers.of_proxies(request));
+        unanswered.extend(answers.of_proxies(request, names));
         unanswered.extend(answers.of_spans(request));
         request.visits.extend(unanswered);
     }
@@ -204,7 +204,7 @@ impl Answers {
     }
 
     /// Gives the failure of a proxy to the service that it usually passes such a request to.
-    fn of_proxies(&self, request: &mut Request) -> Vec<Visit> {
+    fn of_proxies(&self, request: &mut Request, names: &Names) -> Vec<Visit> {
         let mut unanswered = Vec::new();
         for at in 0..request.visits.len() as u32 {
             let proxy = &request.visits[at as usize];
@@ -213,8 +213,12 @@ impl Answers {
                 Way::Proxy(proxy.operation),
                 Way::Proxy(Name::NONE),
             ];
-            let is_of_upstream =
-                |it: &&Failure| it.code.is_some_and(|code| UPSTREAM_CODES.contains(&code));
+
+            // An application may also answer so when its database does not.
+            let is_of_upstream = |it: &&Failure| {
+                it.code.is_some_and(|code| UPSTREAM_CODES.contains(&code))
+                    && error_text::kind_of_host(names.text(it.address)) == CulpritKind::Partner
+            };
             if let Some(failure) =
                 proxy.failures.iter().find(is_of_upstream).filter(|_| !proxy.is_span)
                 && let Some(callee) =

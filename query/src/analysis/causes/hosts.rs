@@ -4,6 +4,7 @@
 use super::finding::{Blame, Culprit, Finding};
 use super::names::Name;
 use super::request::Call;
+use super::rows::percentile;
 use super::timeline::{Point, Timeline};
 use crate::analysis::error_text::Address;
 
@@ -70,13 +71,17 @@ fn service_at(
     address: Name,
     callees: &[(Name, Name)],
 ) -> Option<Name> {
+    // A healthy callee may take most of a visit too, but it fits into a usual visit.
+    let mut usual = Vec::from_iter(finding.earlier.iter().map(|it| timeline.visit(it).duration_ns));
+    let usual_ns = if usual.is_empty() { 0 } else { percentile(&mut usual, 0.5) };
     let slow_callee = |point: &Point| {
         let own = timeline.visit(point);
         let visits = timeline.request(point).visits.iter();
         let mut called =
             visits.filter(|it| it.caller == Some(point.visit) && it.queued_ns.is_none());
         let has_timed_out = own.failures.iter().any(|failure| failure.is_overload);
-        let callee = called.find(|callee| 2 * callee.duration_ns > own.duration_ns);
+        let least_ns = (own.duration_ns / 2).max(usual_ns.saturating_mul(2));
+        let callee = called.find(|callee| callee.duration_ns > least_ns);
         callee.filter(|_| has_timed_out).map(|callee| callee.service)
     };
     let of_others = || callees.iter().find(|(own, _)| *own == address).map(|(_, callee)| *callee);

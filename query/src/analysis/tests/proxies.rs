@@ -178,6 +178,20 @@ fn the_address_of_a_timeout_is_the_callee_that_is_still_at_work() {
 }
 
 #[test]
+fn a_gateway_timeout_that_names_a_database_is_none_of_the_usual_callee() {
+    let cause = cause_of(|request| {
+        let is_hit = request.entry() == "orders";
+        if is_hit {
+            let error = ("error", "dial tcp 10.0.2.5:5432: i/o timeout");
+            request.answer_with("orders", &[("status", "504"), error]);
+            request.answer("nginx", "504");
+        }
+        is_hit
+    });
+    assert_eq!(cause.service, "10.0.2.5:5432", "{cause:#?}");
+}
+
+#[test]
 fn only_a_real_timeout_belongs_to_the_database_that_another_service_cannot_reach() {
     for (error, added_ms, expected) in [
         ("PoolTimeout: no connection after 3 s", 3_000, &["10.0.2.1:5432"][..]),
