@@ -9,6 +9,7 @@ mod deadline;
 mod deadline_tests;
 pub(crate) mod deletion;
 mod explore;
+mod facets;
 mod forecast;
 mod foreign;
 mod journey_source;
@@ -231,20 +232,15 @@ impl QueryEngine {
             if request.cursor.is_none() && answer.completeness.covered.is_none() {
                 selection.count_skipped(search::time_of_page(&request, &answer));
             }
-            let budget = || ProbeBudget::of(context, request.suggest, began.elapsed());
             // With more pages to come, the query evidently finds what was meant. The first page has
             // the warnings for all.
             if answer.next_cursor.is_none() && request.cursor.is_none() {
                 let is_empty = answer.records.is_empty();
-                let warnings = selection.warnings(is_empty);
-                let has_warning = !warnings.is_empty();
-                answer.notes.extend(warnings);
+                answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
-                    answer.notes.extend(selection.suggestions(budget(), has_warning));
+                    let budget = ProbeBudget::of(context, request.suggest, began.elapsed());
+                    answer.remarks.extend(selection.offer_without_matches(budget));
                 }
-            }
-            if request.cursor.is_none() && !answer.records.is_empty() {
-                answer.notes.extend(selection.note_on_path(budget()));
             }
             Ok(answer)
         })
@@ -264,7 +260,12 @@ impl QueryEngine {
                 selection.count_skipped((request.start, request.end));
             }
             let notes = selection.warnings(count == 0 && coverage.covered.is_none());
-            Ok(CountAnswer { count, notes, completeness: completeness(&coverage) })
+            Ok(CountAnswer {
+                count,
+                notes,
+                remarks: Vec::new(),
+                completeness: completeness(&coverage),
+            })
         })
         .await
     }

@@ -33,7 +33,8 @@ pub use language::{
     SampleTimes, SpanAttribute, TempoExemplar, TempoSeries, TraceQl, attribute_condition,
 };
 pub use language::{
-    Query, condition_text, duration_of, is_field_name, quoted_text, regex_text, zone_of,
+    Query, condition_text, duration_of, facet, is_field_name, places, quoted_text, regex_text,
+    zone_of,
 };
 pub use language::{ResultTable, TimeSeries, describe, describe_with};
 pub use needle_sql::StatementProgram;
@@ -48,6 +49,7 @@ pub use output::human_duration::human_duration;
 pub use output::plain_text::{
     cell_text, journey_id, one_line, record_line, record_message, time_text,
 };
+pub use output::row::RowMaker;
 pub use output::table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;

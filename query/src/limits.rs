@@ -28,9 +28,15 @@ pub(crate) const ACROSS_TERMS_MAX: usize = 8;
 pub(crate) const ACROSS_RECORDS_MAX: usize = 200;
 /// The time for all probes of a suggestion.
 pub(crate) const PROBE_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(1);
+/// The same for a query without matches, if the client has asked for suggestions on their own.
+pub(crate) const EMPTY_PROBE_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 /// The same for a quick one, as a multiple of the time of the answer. The last probe stops only
 /// after its batch, and the whole must stay below ten answers.
 pub(crate) const PROBE_ANSWERS_MAX: u32 = 5;
+/// The facets that a request may name, and the further ones that its `find` may add.
+pub(crate) const FACETS_MAX: usize = 32;
+/// The newest records with the text of `find` whose fields become facets.
+pub(crate) const FACET_SAMPLE_RECORDS: usize = 200;
 /// Up to so many records, an empty search tries other queries by itself, also in all values.
 pub(crate) const PROBED_RECORDS_MAX: u64 = 10_000;
 /// Records that a search for journeys reads at a time.

@@ -248,14 +248,11 @@ fn a_text_from_the_screen_is_found_or_leads_to_a_query_that_finds_it() {
 fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
     let server = with_recording();
     let path = failed_requests()[0]["path"].as_str().unwrap().to_owned();
-    for (route, query, offer) in [
-        ("search", "service:nginx has:error", "service:nginx is:failed"),
-        ("search", &path, &format!("*:{path}")),
-        ("journeys", &path, &format!("*:{path}")),
-    ] {
-        let answer = server.get(&format!("/api/v1/{route}"), &[("q", query)]).expect(200);
-        let note = list(&answer, "notes")[0].as_str().unwrap();
-        assert!(note.ends_with(&format!("try `{offer}`")), "{query}: {note}");
+    for (query, offer) in
+        [("service:nginx has:error", "service:nginx is:failed"), (&path, &format!("*:{path}"))]
+    {
+        let answer = server.get("/api/v1/suggestions", &[("q", query)]).expect(200);
+        assert_eq!(answer["remarks"][0]["query"], offer, "{answer}");
     }
     let errors = server.get("/api/v1/errors", &[("q", "service:nginx")]).expect(200);
     assert!(errors["notes"][0].as_str().unwrap().ends_with("is:failed finds them"), "{errors}");

@@ -121,7 +121,7 @@ fn completeness(has_timed_out: bool) -> Value {
         json!({"state": "complete", "reasons": [], "shards_searched": 1, "shards_failed": 0});
     if has_timed_out {
         completeness["state"] = json!("partial");
-        completeness["reasons"] = json!([needle_query::TIMED_OUT]);
+        completeness["reasons"] = json!(["timed out"]);
         completeness["covered"] = json!({"end": "2026-03-01T00:00:00Z"});
     }
     completeness

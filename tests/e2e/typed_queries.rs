@@ -101,10 +101,10 @@ fn an_empty_result_is_explained() {
     let server = server();
     for (typed, reason) in [
         (&["delivered"][..], "the newest match is from"),
-        (&["my", "drawer", "jammed"], "no record contains \"my\""),
-        (&["--service", "shlef"], "no record has the service shlef; did you mean shelf?"),
-        (&["req-5b0d58a"], &format!("the beginning of an id: needle grep id:{REQUEST}")),
-        (&["drawer", "empty"], "try drawer OR empty"),
+        (&["my", "drawer", "jammed"], "without `my`: try `drawer jammed`"),
+        (&["--service", "shlef"], "2 records match in another spelling: try `service:shelf`"),
+        (&["req-5b0d58a"], "try `*req-5b0d58a*`"),
+        (&["drawer", "empty"], "try `drawer | where journey(empty)`"),
         (&["jammed", "Cargo.toml"], "needle grep --stdin jammed < Cargo.toml"),
     ] {
         let output = server.cli(&[&["grep"], typed].concat());
@@ -119,7 +119,7 @@ fn times_and_fields_that_mean_nothing_are_refused_or_named() {
     let output = server.cli(&["grep", "jammed", "--since", "1:30h"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(stderr_of(&output).contains("can't read \"1:30h\" as a time"), "{output:?}");
-    let output = server.cli(&["grep", "jammed", "--fields", "service,lvl"]);
+    let output = server.cli(&["grep", "jammed", "--fields", "service,levl"]);
     assert_eq!(stdout_of(&output), "till  -\n");
     assert!(stderr_of(&output).contains("did you mean `level`?"), "{}", stderr_of(&output));
     let output = server.cli(&["grep", "jammed", "--fields", "timestamp", "-Z", "+05:00"]);

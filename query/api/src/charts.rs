@@ -5,6 +5,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 use crate::time::{self, Rfc3339Time};
 
 /// Numbers of records over time. Each list of counts has an entry for each bucket, in the same
@@ -26,6 +27,9 @@ pub struct HistogramAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -83,6 +87,9 @@ pub struct LatencyAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// What was searched.
     pub completeness: Completeness,
 }

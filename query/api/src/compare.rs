@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 
 /// The differences between the selected records and the baseline.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -23,6 +24,9 @@ pub struct CompareAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -67,6 +71,8 @@ pub struct SkippedField {
     pub field: String,
     /// The reason, as text.
     pub reason: String,
+    /// Whether the reason is that nearly every record has a value of its own.
+    pub nearly_unique: bool,
 }
 
 /// What to compare, to find out why some records differ from the others.
@@ -94,6 +100,9 @@ pub struct ComparePlan {
     /// Notes on the query. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -6,15 +6,12 @@ use utoipa::ToSchema;
 
 use crate::time::{self, Rfc3339Time};
 
-/// The beginning of the reason of an answer that has covered only a part of its time range.
-pub const TIMED_OUT: &str = "timed out, so only the time";
-
 /// Which data was searched, and what is missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Completeness {
     /// Whether the response is complete.
     pub state: CompletenessState,
-    /// The reasons why it is not, as text.
+    /// The reasons why it is not, as text. With `covered`, the first is the timeout.
     pub reasons: Vec<String>,
     /// Number of shards that were read, or skipped because of their index, time range or ids.
     pub shards_searched: usize,
@@ -93,8 +90,9 @@ impl Completeness {
 
     /// Removes the timeout of a page whose next page is read.
     pub fn forget_timeout(&mut self) {
-        self.covered = None;
-        self.reasons.retain(|reason| !reason.starts_with(TIMED_OUT));
+        if self.covered.take().is_some() && !self.reasons.is_empty() {
+            self.reasons.remove(0);
+        }
         if self.reasons.is_empty() {
             self.state = CompletenessState::Complete;
         }

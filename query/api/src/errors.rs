@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
+use crate::remark::Remark;
 use crate::time::{self, Rfc3339Time};
 
 /// Errors in groups.
@@ -28,6 +29,9 @@ pub struct ErrorsAnswer {
     /// Notes on the query. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -58,7 +62,8 @@ pub struct ErrorGroup {
     /// Number of the affected requests: the different journeys of the errors. A background
     /// journey, such as a job or a poll, is no request.
     pub requests: u64,
-    /// The `id` of a listed group with the same requests. One failure causes both.
+    /// The `id` of a listed group whose failure causes these errors: the two have the same requests,
+    /// or nearly all of these requests have failed earlier in other groups, most in that one.
     #[schema(required)]
     pub folded_into: Option<String>,
     /// The number of errors in each bucket.

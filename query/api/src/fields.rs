@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 
 /// The fields of matching records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -15,6 +16,9 @@ pub struct FieldsAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -84,8 +88,45 @@ pub struct FieldValuesAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
+}
+
+/// The fields of matching records, and the most frequent values of some of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct FacetsAnswer {
+    /// The fields, most frequent first.
+    pub fields: Vec<FieldSummary>,
+    /// Whether some attribute keys are missing because there are too many.
+    pub more: bool,
+    /// The values of the fields in `names`, and of those that `find` has found. A field without
+    /// values is left out.
+    pub facets: Vec<FacetValues>,
+    /// Remarks on the query and on the result of its steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
+    /// Which data was searched.
+    pub completeness: Completeness,
+}
+
+/// The most frequent values of a field, among the records that match the other conditions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = Facet)]
+pub struct FacetValues {
+    /// The name of the field in queries.
+    pub name: String,
+    /// The values, most frequent first.
+    pub values: Vec<FieldValue>,
+    /// Number of records with other values. With `find`, only values with its text count.
+    pub other: u64,
+    /// Whether these are certainly the most frequent values.
+    pub exact: bool,
 }
 
 /// A value of a field.

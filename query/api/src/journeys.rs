@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 use crate::services::InferredFrom;
 use crate::time::{self, Rfc3339Time};
 use crate::value::Attributes;
@@ -24,6 +25,9 @@ pub struct JourneysAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -38,6 +42,9 @@ pub struct JourneyCounts {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -125,6 +132,9 @@ pub struct TimeSpentAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// What was searched.
     pub completeness: Completeness,
 }

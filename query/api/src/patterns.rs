@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
+use crate::remark::Remark;
 use crate::time::{self, Rfc3339Time};
 
 /// The patterns of log messages.
@@ -31,6 +32,9 @@ pub struct PatternsAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -1,5 +1,7 @@
 //! Defines the JSON format of logs and spans. Absent single values are omitted.
 
+use std::cell::Cell;
+
 use needle_model as model;
 use needle_model::labels::LabelSource;
 use needle_model::templates::short_message;
@@ -7,6 +9,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 use utoipa::ToSchema;
 
+use crate::row::Row;
 use crate::time::Rfc3339Time;
 pub use crate::value::{AnyValue, Attributes};
 
@@ -92,6 +95,10 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fields: Option<Attributes>,
+    /// What a list shows of it. Only with the parameter `rows`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub row: Option<Row>,
     /// Attributes of the record.
     pub attributes: Attributes,
     /// Attributes of the resource.
@@ -161,6 +168,10 @@ pub struct Event {
     pub timestamp: Rfc3339Time,
     /// Name of the event.
     pub name: String,
+    /// What a list shows of it. Only with the parameter `rows`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub row: Option<Row>,
     /// Attributes of the event.
     pub attributes: Attributes,
     /// Number of attributes that the client dropped. Absent if 0.
@@ -325,6 +336,7 @@ impl From<model::SpanEvent> for Event {
         Event {
             timestamp: time.into(),
             name,
+            row: None,
             attributes: Attributes(attributes.into()),
             dropped_attributes_count,
         }
@@ -352,6 +364,40 @@ impl From<model::Link> for Link {
     }
 }
 
+/// Turns a stored record into its JSON form.
+pub type Conversion = fn(model::Record) -> Record;
+
+thread_local! {
+    /// The conversion of the [`Converted`] answer that this thread serializes. Serde passes no
+    /// argument to the fields of a type.
+    static CONVERSION: Cell<Conversion> = const { Cell::new(Record::from) };
+}
+
+/// An answer whose stored records are serialized with a conversion of their own.
+#[derive(Debug)]
+pub struct Converted<T> {
+    /// The answer.
+    pub answer: T,
+    /// The conversion of each of its records.
+    pub conversion: Conversion,
+}
+
+impl<T: Serialize> Serialize for Converted<T> {
+    fn serialize<S: Serializer>(&self, json: S) -> Result<S::Ok, S::Error> {
+        /// Restores the conversion of the thread, also after a panic.
+        struct Restore(Conversion);
+
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                CONVERSION.set(self.0);
+            }
+        }
+
+        let _restore = Restore(CONVERSION.replace(self.conversion));
+        self.answer.serialize(json)
+    }
+}
+
 /// The type of a field with `#[serde(with = "record")]`: a stored record, or several.
 pub(crate) trait RecordField {
     fn converted(&self) -> impl Serialize;
@@ -362,7 +408,7 @@ pub(crate) trait RecordField {
 
 impl RecordField for model::Record {
     fn converted(&self) -> impl Serialize {
-        Record::from(self.clone())
+        CONVERSION.get()(self.clone())
     }
 
     fn unread() -> model::Record {
@@ -382,7 +428,7 @@ impl RecordField for Vec<model::Record> {
 
 impl RecordField for Option<Box<model::Span>> {
     fn converted(&self) -> impl Serialize {
-        self.as_deref().cloned().map(Record::of_span)
+        self.clone().map(model::Record::Span).map(CONVERSION.get())
     }
 
     fn unread() -> Self {

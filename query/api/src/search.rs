@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
+use crate::remark::Remark;
 
 /// The number of matching records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -15,6 +16,9 @@ pub struct CountAnswer {
     /// Warnings that the query may not mean what the user intended. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::calls::TargetKind;
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 use crate::time::{self, Rfc3339Time};
 
 /// The services with matching records in the time range.
@@ -22,6 +23,9 @@ pub struct ServicesAnswer {
     /// Notes on the query. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -136,6 +140,9 @@ pub struct GraphAnswer {
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

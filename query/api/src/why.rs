@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
+use crate::remark::Remark;
 use crate::time::{self, Rfc3339Time};
 
 /// The root causes of the incidents of a time range.
@@ -41,6 +42,9 @@ pub struct WhyAnswer {
     /// Remarks on the query, on the sample and on rare errors. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remarks: Vec<Remark>,
     /// What was searched.
     pub completeness: Completeness,
 }

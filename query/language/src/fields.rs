@@ -139,7 +139,10 @@ pub(super) fn target(name: &str) -> Target {
     let one = |field| Target::Fields(vec![field]);
     for prefix in ["attr.", "attribute.", "attributes."] {
         if let Some(key) = name.strip_prefix(prefix).filter(|key| !key.is_empty()) {
-            return one(Field::Attribute(all_names(key)));
+            // MongoDB writes its fields in an object `attr`, so the prefix may be part of the key.
+            let mut keys = all_names(key);
+            keys.extend((prefix == "attr." && !key.starts_with(EXACT)).then(|| name.to_owned()));
+            return one(Field::Attribute(keys));
         }
     }
     if let Some(key) = name.strip_prefix("resource.").filter(|key| !key.is_empty()) {

@@ -62,6 +62,12 @@ impl Operand {
         matches!(&self.text, SearchText::Bare { text, stars } if text == "*" && stars.len() == 1)
     }
 
+    /// Whether it is `field:null` or `field!=null`, without quotes.
+    fn is_null(&self) -> bool {
+        let is_word = matches!(&self.text, SearchText::Bare { text, .. } if text == "null");
+        is_word && matches!(self.operator, Operator::Equal | Operator::NotEqual)
+    }
+
     /// Whether the operator is `:` (true) or `!=` (false). Other operators are an error.
     pub(super) fn equality(&self, of: &str) -> Result<bool, LanguageError> {
         match self.operator {
@@ -95,12 +101,24 @@ pub(super) fn field_predicate(
         None if fields::is_path(field) => on_field(of_path(field_test(field, operand)?)),
         None => in_both_spellings(on_field(field_test(field, operand)?)),
     };
+    let wanted = match field.keys() {
+        Some(_) if operand.is_null() => Predicate::Or(vec![wanted, is_null(field)]),
+        _ => wanted,
+    };
     Ok(match operand.operator {
         Operator::NotEqual => {
             Predicate::And(vec![on_field(FieldTest::Exists), Predicate::Not(Box::new(wanted))])
         }
         _ => wanted,
     })
+}
+
+/// Whether an attribute is null. The text of null is empty, but null is not equal to any text.
+fn is_null(field: &Field) -> Predicate {
+    let test = FieldTest::Wildcard(Wildcard::exact(""));
+    let has_no_text = Predicate::Field { field: field.clone(), test };
+    let is_empty_text = Predicate::compare(field.clone(), Comparison::Equal, "");
+    Predicate::And(vec![has_no_text, Predicate::Not(Box::new(is_empty_text))])
 }
 
 /// Lets a test of `path` also pass if a query follows what it matches.

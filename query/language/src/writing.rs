@@ -33,6 +33,6 @@ pub fn condition_text(field: &str, value: &str) -> String {
 pub fn listed(value: &str) -> String {
     let is_plain = value.starts_with(char::is_alphanumeric)
         && value.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c))
-        && !["and", "or", "not"].contains(&value.to_ascii_lowercase().as_str());
+        && !["and", "or", "not", "null"].contains(&value.to_ascii_lowercase().as_str());
     if is_plain { value.to_owned() } else { quoted_text(value) }
 }

@@ -214,6 +214,8 @@ ORA-01017: denied
         assert_eq!(title("paying\nTraceback:\n  File \"a.py\", line 3\nKeyError: 'a'"), "'a'");
         assert_eq!(title("TypeError: no x\n    at pay (/app/a.js:3:9)"), "no x");
         assert_eq!(title("not paid\na.GoneException\n\tat a.Pay.run(Pay.java:3)"), "not paid");
+        let stack = "ReplyError: full\n    at #decodeSimpleError (/app/decoder.js:429:15)";
+        assert_eq!(ErrorText::of(["SimpleError", stack, "", "full", "", ""]).title(), "full");
     }
 
     #[test]

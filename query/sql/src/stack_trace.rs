@@ -90,7 +90,9 @@ impl<'a> StackTrace<'a> {
     pub(crate) fn message_of(self, kind: &str) -> Option<&'a str> {
         let text = self.cause().unwrap_or(self).0;
         let mut found = text.lines().filter_map(|line| {
-            let (_, rest) = line.split_once(kind)?;
+            // The name of a function may end with the type, as `decodeSimpleError (a.js:1:2)` does.
+            let (before, rest) = line.split_once(kind)?;
+            (!before.trim_start().starts_with("at ")).then_some(())?;
             // Rails writes `KeyError (no cart):`.
             let in_brackets = rest.strip_prefix(" (").map(|it| it.strip_suffix("):").unwrap_or(it));
             // Node.js writes `TypeError [ERR_INVALID_URL]: no cart`.

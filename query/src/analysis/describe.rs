@@ -216,8 +216,8 @@ fn affected(timeline: &Timeline, incident: &Incident, scale: f64) -> Vec<Affecte
         }
     }
     for (request, services) in by_request {
-        let hurt = &incident.hurt[&request];
-        let weight = timeline.weight(&hurt.point) * hurt.added_share * scale;
+        let share = incident.hurt.get(&request).map_or(1.0, |hurt| hurt.added_share);
+        let weight = f64::from(timeline.requests[request as usize].weight) * share * scale;
         services.into_iter().for_each(|service| requests.entry(service).or_default().0 += weight);
     }
     if let causes::Culprit::Service(own) = incident.findings[0].blame.culprit {

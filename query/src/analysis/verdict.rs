@@ -62,6 +62,8 @@ pub(super) fn add(
 /// `unit` is what was counted.
 fn summary(answer: &WhyAnswer, unit: &str) -> String {
     let WhyAnswer { requests, baseline_requests, .. } = *answer;
+    let counted =
+        format!("{requests} {}", if requests == 1 { unit.trim_end_matches('s') } else { unit });
     match (answer.verdict, answer.causes.len()) {
         (Verdict::Causes, 1) => "1 root cause was found.".to_owned(),
         (Verdict::Causes, count) => format!("{count} root causes were found."),
@@ -76,10 +78,11 @@ fn summary(answer: &WhyAnswer, unit: &str) -> String {
             "No cause was found, but not all records could be read.".to_owned()
         }
         (Verdict::TooLittleData, _) if baseline_requests > 0 || requests == 0 => {
-            format!("Too little data to judge: the time range has {requests} {unit}.")
+            format!("Too little data to judge: the time range has {counted}.")
         }
         (Verdict::TooLittleData | Verdict::Unknown, _) => {
-            format!("Too little data to judge: {requests} {unit} have no baseline to compare with.")
+            let have = if requests == 1 { "has" } else { "have" };
+            format!("Too little data to judge: {counted} {have} no baseline to compare with.")
         }
     }
 }

@@ -180,7 +180,8 @@ impl QueryContext {
         if self.snapshot.shard_count() > NEWEST_SHARDS && !warnings.is_empty() && is_part() {
             warnings.iter_mut().for_each(warnings::limit_to_range);
         }
-        [query.notes.clone(), warnings].concat()
+        let on_words = warnings::on_words_in_where(query, || known(warnings::Known::Noted));
+        [query.notes.clone(), warnings, on_words].concat()
     }
 
     /// The warnings on the fields of a condition, however long it takes to read the known ones.

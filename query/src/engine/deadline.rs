@@ -169,10 +169,10 @@ pub(super) fn with_timer<T, R: Send>(
 /// An answer that is partial if it has a later start than the client asked for.
 fn marked<T: Answer>(mut answer: T, later_start: Option<UnixNanos>) -> T {
     if let Some(covered) = later_start.map(CoveredTime::From) {
-        let (_, completeness) = answer.remarks();
+        let completeness = answer.annotations().completeness;
         completeness.state = CompletenessState::Partial;
         completeness.covered = Some(covered.into());
-        completeness.reasons.push(timed_out(covered));
+        completeness.reasons.insert(0, timed_out(covered));
     }
     answer
 }

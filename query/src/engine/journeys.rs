@@ -5,7 +5,6 @@
 //! cursor, and the node refuses the page.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use needle_sql::steps::Seeds;
 use needle_storage::model::{RecordId, Tenant, UnixNanos};
@@ -13,7 +12,6 @@ use needle_storage::predicate::{IdKind, Predicate, pasted_ids};
 
 use super::QueryEngine;
 use super::context::QueryContext;
-use super::probes::ProbeBudget;
 use super::visible::note_filter;
 use crate::error::QueryError;
 use crate::journey::background::{self, KindFilter};
@@ -23,7 +21,7 @@ use crate::journey::{first_error, list, mentions, neighbor_clocks, slowest};
 use crate::limits::JOURNEY_WHOLE_MAX;
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
 use crate::response::{
-    Journey, JourneyCounts, JourneyRequest, JourneysAnswer, Order, Scope, SearchRequest, Suggest,
+    Journey, JourneyCounts, JourneyRequest, JourneysAnswer, Order, Scope, SearchRequest,
 };
 use crate::rollups::reader::Reader;
 use crate::search;
@@ -140,16 +138,12 @@ impl QueryEngine {
             let cursor = position.map(str::to_owned);
             let context = context.before(until);
             let selection = context.select(&request.query, request.start, request.end)?;
-            let budget = ProbeBudget::of(&context, Suggest::Untried, Duration::ZERO);
-            let note = cursor.is_none().then(|| selection.note_on_path(budget)).flatten();
             let predicate = selection.noting_skipped().stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (request.start, request.end));
             let kinds = KindFilter::new(request.only, reader, served_by_spans);
             let mut answer =
                 find(&context, SearchRequest { cursor, ..request.clone() }, predicate, kinds)?;
-            let has_journeys = !answer.journeys.is_empty();
-            answer.notes.extend(note.filter(|_| has_journeys));
             note_filter(context.snapshot.filter(), &mut answer.completeness.reasons);
             answer.next_cursor = answer.next_cursor.map(|next| cursor::of_list(until, &next));
             Ok(answer)

@@ -12,9 +12,9 @@ use crate::error::QueryError;
 use crate::output::table::Table;
 use crate::response::{
     CallsAnswer, CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer,
-    FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneyCounts, JourneysAnswer,
-    LatencyAnswer, PatternsAnswer, SearchAnswer, ServicesAnswer, TimeSpentAnswer, WhyAnswer,
-    add_new,
+    FacetsAnswer, FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneyCounts,
+    JourneysAnswer, LatencyAnswer, PatternsAnswer, Remark, RemarkKind, SearchAnswer,
+    ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
 };
 use crate::search::skipped::SkippedRecords;
 
@@ -104,9 +104,19 @@ impl Report {
         let mut notes = self.take_notes();
         let Entries { mut coverage, error, .. } = std::mem::take(&mut *self.0.lock());
         let mut answer = error.map_or(answer, Err)?;
-        let (own_notes, completeness) = answer.remarks();
+        let Annotations { notes: own_notes, remarks, completeness } = answer.annotations();
+
+        // An answer has each note twice: as a sentence, and as data. A note that the route has not
+        // given a kind is a warning.
         add_new(&mut notes, std::mem::take(own_notes));
+        add_new(&mut notes, remarks.iter().map(|remark| remark.text.clone()).collect());
+        let as_data = |note: &String| {
+            let known = remarks.iter().find(|remark| remark.text == *note).cloned();
+            known.unwrap_or_else(|| Remark::new(RemarkKind::Warning, note))
+        };
+        *remarks = notes.iter().map(as_data).collect();
         *own_notes = notes;
+
         coverage.failures.retain(|failure| !completeness.reasons.contains(failure));
         if !coverage.failures.is_empty() {
             completeness.state = CompletenessState::Partial;
@@ -117,10 +127,17 @@ impl Report {
     }
 }
 
+/// What an answer says about itself.
+pub(super) struct Annotations<'a> {
+    notes: &'a mut Vec<String>,
+    remarks: &'a mut Vec<Remark>,
+    pub(super) completeness: &'a mut Completeness,
+}
+
 /// The answer of a route that takes a query.
 pub(super) trait Answer: Send + 'static {
     /// Its notes and its completeness.
-    fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness);
+    fn annotations(&mut self) -> Annotations<'_>;
 
     /// About the size of its response, if that can be large and is no page of records.
     fn response_bytes(&self) -> usize {
@@ -129,8 +146,9 @@ pub(super) trait Answer: Send + 'static {
 }
 
 impl Answer for Table {
-    fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
-        (&mut self.notes, &mut self.completeness)
+    fn annotations(&mut self) -> Annotations<'_> {
+        let Self { notes, remarks, completeness, .. } = self;
+        Annotations { notes, remarks, completeness }
     }
 
     fn response_bytes(&self) -> usize {
@@ -141,13 +159,14 @@ impl Answer for Table {
 macro_rules! answers {
     ($($answer:ty),*) => {$(
         impl Answer for $answer {
-            fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
-                (&mut self.notes, &mut self.completeness)
+            fn annotations(&mut self) -> Annotations<'_> {
+                let Self { notes, remarks, completeness, .. } = self;
+ Annotations { notes, remarks, completeness }
             }
         }
     )*};
 }
 
 answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
-answers!(PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
+answers!(FacetsAnswer, PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
 answers!(JourneysAnswer, JourneyCounts, ServicesAnswer, WhyAnswer, ErrorsAnswer, CallsAnswer);

@@ -40,7 +40,9 @@ fn hold_work(memory: &QueryMemory, kind: &str, records: u64) -> bool {
         "why" => memory.hold_long_work(bytes(1_024, 128 << 20)),
         "graph" | "time_spent" => memory.hold_about(Held::Work, bytes(128, 96 << 20)),
         "services" | "compare" | "patterns" | "histogram" | "latency" | "errors" | "journeys"
-        | "field_values" | "usage" => memory.hold_about(Held::Work, bytes(16, 48 << 20)),
+        | "field_values" | "facets" | "suggestions" | "usage" => {
+            memory.hold_about(Held::Work, bytes(16, 48 << 20))
+        }
         _ => true,
     }
 }

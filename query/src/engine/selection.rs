@@ -58,7 +58,8 @@ impl QueryContext {
         &self,
         mut answer: Result<T, QueryError>,
     ) -> Result<T, QueryError> {
-        let is_whole = answer.as_mut().is_ok_and(|answer| answer.remarks().1.covered.is_none());
+        let is_whole =
+            answer.as_mut().is_ok_and(|answer| answer.annotations().completeness.covered.is_none());
         if let Some((records, range)) = self.report.take_deferred().filter(|_| is_whole) {
             self.count_skipped(records, range);
         }

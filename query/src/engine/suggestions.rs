@@ -1,55 +1,81 @@
-//! Suggests another query when a search without steps finds nothing.
+//! Suggests other searches that find more than that of the client.
 //!
-//! [Probes](super::probes) tell which of the [`candidates`] finds records. If their budget ends
-//! first, the note has the most likely one, and claims no match.
+//! Every suggestion has been tried by [probes](super::probes), and has a number and an example.
+//! Beside matches, only the [`looser`] search is tried. Without matches, the server also tries
+//! other times, other [`readings`] of the text, near [`spellings`], and [`fewer`] conditions.
 
-mod candidates;
+mod fewer;
+mod looser;
+mod readings;
+mod spellings;
+#[cfg(test)]
+mod tests;
+mod typed;
 
-use self::candidates::{Candidate, Chance, ONLY_FAILED, Typed};
-use super::probes::{ProbeBudget, Prober};
+use needle_storage::model::{Tenant, UnixNanos};
+
+use self::readings::ONLY_FAILED;
+use self::typed::Typed;
+use super::QueryEngine;
+use super::probes::{Matches, ProbeBudget, Prober};
 use super::selection::Selection;
-use crate::language::listed;
-use crate::limits::ACROSS_RECORDS_MAX;
+use crate::error::QueryError;
+use crate::language::Query;
+use crate::limits::{EMPTY_PROBE_TIME_MAX, PROBE_TIME_MAX};
+use crate::output::completeness::completeness;
+use crate::output::plain_text::time_text;
+use crate::output::row::RowMaker;
+use crate::response::{Order, Remark, RemarkKind, Scope, SuggestedSearch, SuggestionsAnswer};
+
+const SECOND_NS: i64 = 1_000_000_000;
+
+/// A query that finds records which that of the client does not find.
+struct Offer {
+    query: String,
+    /// How it finds them: "within words".
+    how: String,
+    /// Those records.
+    further: Matches,
+}
+
+impl QueryEngine {
+    /// Tries other searches than that of a scope. A client asks for them after it has shown the
+    /// answer of its own.
+    pub async fn suggestions(
+        &self,
+        tenant: &Tenant,
+        Scope { query, start, end }: Scope,
+    ) -> Result<SuggestionsAnswer, QueryError> {
+        self.run("suggestions", tenant, move |context| {
+            let records = Query::parse(query.records_text())?;
+            let selection = context.select(&records, start, end)?;
+            let ending = query.translated_text().strip_prefix(query.records_text());
+            let typed = Typed { ending: ending.unwrap_or_default().trim(), ..Typed::of(&records) };
+
+            // Without matches, the user has nothing else to read, so the server takes longer.
+            let short = ProbeBudget::up_to(&context, PROBE_TIME_MAX);
+            let long = ProbeBudget::up_to(&context, EMPTY_PROBE_TIME_MAX);
+            let remarks = match selection.probing(long, |prober| prober.finds(typed.text)) {
+                Some(true) => {
+                    let offer = selection.probing(short, |it| looser::offer(&typed, true, it));
+                    Vec::from_iter(offer.map(|offer| offer.suggested(&typed, true)))
+                }
+                Some(false) => selection.probing(long, |it| without_matches(&typed, it)),
+                None => vec![untried(&typed)],
+            };
+            let completeness = completeness(&context.snapshot.coverage_of_parts());
+            Ok(SuggestionsAnswer { remarks, completeness })
+        })
+        .await
+    }
+}
 
 impl Selection {
-    /// The notes with suggestions. `has_warning`: whether the answer warns of a field.
-    pub(super) fn suggestions(&self, budget: ProbeBudget, has_warning: bool) -> Vec<String> {
+    /// The query that an empty search offers in its own notes.
+    pub(super) fn offer_without_matches(&self, budget: ProbeBudget) -> Option<Remark> {
         let typed = Typed::of(&self.query);
-        let candidates = typed.candidates(has_warning);
-        let with = |chance| candidates.iter().filter(move |it| it.chance == chance);
-        self.probing(budget, |prober| {
-            let may_find = |it: &&Candidate| prober.finds(&it.query) != Some(false);
-            let finds = |it: &&Candidate| prober.finds(&it.query) == Some(true);
-            let is_short = matches!(budget, ProbeBudget::Short(_));
-            let meant = with(Chance::Likely).find(may_find);
-            let meant = meant.or_else(|| with(Chance::Possible).find(finds));
-            let meant = meant.or_else(|| with(Chance::Remote).filter(|_| !is_short).find(finds));
-            if let Some(meant) = meant {
-                return vec![meant.note()];
-            }
-            let terms = typed.required_terms();
-            let across = || note_across_records(&terms, prober);
-            let on_values = || note_on_values(&typed, prober);
-            let may_guess = budget != ProbeBudget::None && typed.has_field() && !has_warning;
-            match are_several_found(&terms, prober) {
-                Some(true) => Vec::from_iter(across().or_else(on_values)),
-                None if may_guess => across().into_iter().chain(on_values()).collect(),
-                _ => Vec::from_iter(on_values()),
-            }
-        })
-    }
-
-    /// Suggests `*:/cart` for a first word `/cart` that finds some records.
-    pub(super) fn note_on_path(&self, budget: ProbeBudget) -> Option<String> {
-        let text = self.query.translated_text().trim_start();
-        (text.starts_with('/') && !self.query.has_steps()).then_some(())?;
-        let path = Typed::of(&self.query).path()?;
-        let others = format!("path:{} -{path}", listed(path));
-        let reason = match self.probing(budget, |prober| prober.finds(&others)) {
-            Some(is_found) => is_found.then_some("but more records have this path")?,
-            None => "and more records may have this path",
-        };
-        Some(format!("words search messages and lines, {reason}: try `*:{text}`"))
+        let offer = self.probing(budget, |prober| first_offer(&typed, prober))?;
+        Some(offer.suggested(&typed, false).remark)
     }
 
     /// Points from an empty list of errors to failed requests. It offers no query, because a client
@@ -65,156 +91,107 @@ impl Selection {
     }
 }
 
-/// Suggests `*:a` for the word `a`. Its probe reads all values, so it runs only among few records.
-fn note_on_values(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<String> {
-    let query = typed.in_all_values()?;
-    let is_few = prober.budget() == ProbeBudget::Unlimited;
-    let reason = match is_few.then(|| prober.finds(&query)).flatten() {
-        Some(is_found) => is_found.then_some("but another field has this text")?,
-        None => "and another field may have this text",
+/// Explains why a query has no match in the time range of a prober.
+fn without_matches(typed: &Typed<'_>, prober: &Prober<'_>) -> Vec<SuggestedSearch> {
+    if typed.has_steps() && prober.finds(typed.filter()) == Some(true) {
+        let text = "records match the text before the first |, but none passes the steps";
+        return vec![Remark::new(RemarkKind::Steps, text).into()];
+    }
+
+    // A query with matches at another time is spelled right, so only a looser one can add to that.
+    let any_time = prober.at_any_time();
+    if let Some(elsewhere) = any_time.as_ref().and_then(|it| at_other_time(typed.text, it)) {
+        let looser = looser::offer(typed, true, prober).map(|offer| offer.suggested(typed, false));
+        return [Some(elsewhere), looser].into_iter().flatten().collect();
+    }
+    if let Some(offer) = first_offer(typed, prober) {
+        return vec![offer.suggested(typed, false)];
+    }
+    if let Some(any_time) = &any_time
+        && let Some(mut offer) = first_offer(typed, any_time)
+    {
+        let (start, end) = time_range(&offer.query, &offer.further, any_time);
+        offer.how += ", at another time";
+        return vec![SuggestedSearch { start, end, ..offer.suggested(typed, false) }];
+    }
+
+    // Only finished probes show that there is nothing.
+    if prober.has_unfinished() {
+        return vec![untried(typed)];
+    }
+    let text = "no record matches at any time, also not in a looser search";
+    vec![Remark::new(RemarkKind::Nothing, text).into()]
+}
+
+/// The first other query with matches, for one without any.
+fn first_offer(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<Offer> {
+    let (likely, remote): (Vec<_>, Vec<_>) =
+        readings::of(typed).into_iter().partition(|reading| reading.is_likely);
+    let first_of = |readings: Vec<readings::Reading>| {
+        readings.into_iter().find_map(|it| Offer::tried(it.query, it.how, prober))
     };
-    Some(format!("words search messages and lines, {reason}: try `{query}`"))
+    first_of(likely)
+        .or_else(|| spellings::offer(typed, prober))
+        .or_else(|| looser::offer(typed, false, prober))
+        .or_else(|| first_of(remote))
+        .or_else(|| fewer::offer(typed, prober))
 }
 
-/// Suggests `a | where journey(b)` for `a b`, if these hold on different records of a request.
-fn note_across_records(terms: &[&str], prober: &Prober<'_>) -> Option<String> {
-    let groups = groups(terms, prober);
-    let related = |subject: usize| {
-        let others = groups.iter().enumerate().filter(|(place, _)| *place != subject);
-        let relations = others.map(|(_, it)| format!(" journey({})", without_parentheses(it)));
-        format!("| where{}", String::from_iter(relations))
-    };
-    // The newest records of the rarest group are the most likely to have the others.
-    let probe = || {
-        let newest = |at: usize| Some((at, prober.newest(&groups[at], ACROSS_RECORDS_MAX)?));
-        let found = (0..groups.len()).filter_map(newest);
-        let (rarest, records) = found.min_by_key(|(_, records)| records.len())?;
-        prober.passes(records, &related(rarest))
-    };
-    let is_short = matches!(prober.budget(), ProbeBudget::Short(_));
-    let verb = match (!is_short).then(probe).flatten() {
-        Some(is_found) => is_found.then_some("do")?,
-        None => "may",
-    };
-    Some(format!(
-        "no record matches all conditions, but different records of one request {verb}: try \
-         `{} {}`",
-        groups[0],
-        related(0)
-    ))
+fn at_other_time(query: &str, any_time: &Prober<'_>) -> Option<SuggestedSearch> {
+    let found = any_time.matches(query)?;
+    let (start, end) = time_range(query, &found, any_time);
+    let text = format!(
+        "{} outside of this time range; the newest is from {}",
+        counted(&found, false),
+        time_text(found.newest.common().time)
+    );
+    let remark = Remark::new(RemarkKind::OtherTime, text);
+    Some(SuggestedSearch { start, end, ..with_example(remark, query, found) })
 }
 
-/// Whether there are several terms, each with a match; none if the probes did not finish.
-fn are_several_found(terms: &[&str], prober: &Prober<'_>) -> Option<bool> {
-    if terms.len() < 2 {
-        return Some(false);
+/// The whole seconds from the oldest match to the newest.
+fn time_range(
+    query: &str,
+    found: &Matches,
+    any_time: &Prober<'_>,
+) -> (Option<UnixNanos>, Option<UnixNanos>) {
+    let second_of = |time: UnixNanos| UnixNanos(time.0 - time.0 % SECOND_NS.unsigned_abs());
+    let oldest = any_time.first(query, Order::Ascending, 1).and_then(|mut it| it.pop());
+    let start = second_of(oldest.as_ref().unwrap_or(&found.newest).common().time);
+    let end = second_of(found.newest.common().time).saturating_add_signed(SECOND_NS);
+    (Some(start), Some(end))
+}
+
+/// Names the loosest query, which is the typed one if that has no looser form.
+fn untried(typed: &Typed<'_>) -> SuggestedSearch {
+    let reason = "the server could not try looser searches and other times on all records";
+    let query = typed.with_ending(&looser::loosest_query(typed));
+    Remark::offer(RemarkKind::Untried, reason, query).into()
+}
+
+impl Offer {
+    /// The offer of a query, if that has matches. That of the client has none.
+    fn tried(query: String, how: impl Into<String>, prober: &Prober<'_>) -> Option<Offer> {
+        Some(Offer { further: prober.matches(&query)?, query, how: how.into() })
     }
-    let found = Vec::from_iter(terms.iter().map(|term| prober.finds(term)));
-    if found.contains(&Some(false)) {
-        Some(false)
-    } else {
-        found.iter().all(Option::is_some).then_some(true)
+
+    fn suggested(self, typed: &Typed<'_>, is_beside_matches: bool) -> SuggestedSearch {
+        let reason = format!("{} {}", counted(&self.further, is_beside_matches), self.how);
+        let remark = Remark::offer(RemarkKind::Looser, &reason, typed.with_ending(&self.query));
+        with_example(remark, &self.query, self.further)
     }
 }
 
-/// Joins the terms that probes find on one record.
-fn groups(terms: &[&str], prober: &Prober<'_>) -> Vec<String> {
-    let mut groups: Vec<String> = Vec::new();
-    for (at, term) in terms.iter().enumerate() {
-        // The search has shown that no record has all of them.
-        let is_whole_query = groups.len() == 1 && at + 1 == terms.len();
-        let is_together = |group: &&mut String| {
-            !is_whole_query && prober.finds(&format!("{group} {term}")) == Some(true)
-        };
-        match groups.iter_mut().rev().find(is_together) {
-            Some(group) => *group += &format!(" {term}"),
-            None => groups.push((*term).to_owned()),
-        }
-    }
-    groups
+fn with_example(remark: Remark, query: &str, found: Matches) -> SuggestedSearch {
+    let rows = RowMaker::of(&Query::parse(query).unwrap_or_default());
+    let example = Some(Box::new(rows.record(found.newest)));
+    SuggestedSearch { count: Some(found.count), example, ..remark.into() }
 }
 
-/// `a OR b` of `(a OR b)`.
-fn without_parentheses(group: &str) -> &str {
-    let inner = group.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
-    inner.filter(|inner| !inner.contains(['(', ')'])).unwrap_or(group)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use needle_storage::model::{CommonFields, Log, Record, Tenant, UnixNanos, Value};
-
-    use super::*;
-    use crate::engine::context::QueryContext;
-    use crate::language::Query;
-    use crate::limits::{PROBE_TIME_MAX, PROBED_RECORDS_MAX};
-    use crate::response::Suggest;
-    use crate::tests::test_store::{SECOND, TestStore};
-
-    fn log(number: u64) -> Record {
-        let common = CommonFields {
-            time: UnixNanos(1_792_800_000 * SECOND + number),
-            service: "shop".to_owned(),
-            request_ids: vec![format!("request-{:08}", number / 2)],
-            ..CommonFields::default()
-        };
-        let body = if number.is_multiple_of(2) { "ordered" } else { "declined" };
-        Record::Log(Log { common, body: Some(Value::String(body.to_owned())), ..Log::default() })
-    }
-
-    fn among<T: Send + 'static>(
-        records: u64,
-        ask: impl Fn(QueryContext) -> T + Send + 'static,
-    ) -> T {
-        let store = TestStore::of_records(&Vec::from_iter((0..records).map(log)));
-        let engine = store.engine();
-        let tenant = Tenant::default();
-        store.runtime.block_on(engine.run("search", &tenant, move |it| Ok(ask(it)))).unwrap()
-    }
-
-    #[test]
-    fn many_records_are_probed_only_on_request() {
-        let budgets = |context| {
-            [Suggest::Untried, Suggest::Quick, Suggest::Thorough]
-                .map(|suggest| ProbeBudget::of(&context, suggest, Duration::from_millis(2)))
-        };
-        assert_eq!(among(10, budgets), [ProbeBudget::Unlimited; 3]);
-        let short = ProbeBudget::Short(Duration::from_millis(10));
-        let bounded = [ProbeBudget::None, short, ProbeBudget::Long(PROBE_TIME_MAX)];
-        assert_eq!(among(PROBED_RECORDS_MAX + 2, budgets), bounded);
-    }
-
-    #[test]
-    fn a_note_claims_a_match_only_after_a_probe() {
-        let hour = Duration::from_secs(3_600);
-        let spent = ProbeBudget::Short(Duration::from_nanos(1));
-        let across = "ordered declined";
-        for (text, budget, end) in [
-            (across, ProbeBudget::Long(hour), "do: try `ordered | where journey(declined)`"),
-            (across, ProbeBudget::Short(hour), "may: try `ordered | where journey(declined)`"),
-            (across, spent, "may have this text: try `*:ordered *:declined`"),
-            ("shop", ProbeBudget::Short(hour), "try `service:shop`"),
-            ("shop", ProbeBudget::None, "may have this text: try `*:shop`"),
-            ("SELECT orders", spent, "try `needle.label:\"SELECT orders\"`"),
-            ("SELECT orders", ProbeBudget::Unlimited, "none"),
-            ("FROM t WHERE a < 5", spent, "try `needle.statement:/FROM t WHERE a < 5/`"),
-            ("status>=500 late", spent, "try `status>=500 *:late`"),
-            ("redis kv:6379", spent, "try `needle.target:\"redis kv:6379\"`"),
-            ("service:shop kind:span", spent, "may: try `service:shop | where journey(kind:span)`"),
-            ("GET on kv:6379", spent, "try `needle.label:GET needle.target:\"kv:6379\"`"),
-            ("web SELECT orders on postg…", spent, "try `needle.label:\"SELECT orders\"`"),
-            ("├ web GET on redis kv", spent, "try `needle.label:GET`"),
-            ("\"web SELECT orders\"", spent, "try `needle.label:\"SELECT orders\"`"),
-            ("web POST /v1/char…", spent, "try `needle.label:/^POST \\/v1\\/char/`"),
-            ("has:error", spent, "none"),
-        ] {
-            let note = among(10, move |context| {
-                let selection = context.select(&Query::parse(text).unwrap(), None, None).unwrap();
-                selection.suggestions(budget, !selection.warnings(true).is_empty()).pop()
-            });
-            assert!(note.as_deref().unwrap_or("none").ends_with(end), "{text}: {note:?}");
-        }
-    }
+/// "at least 2 more records match".
+fn counted(found: &Matches, is_more: bool) -> String {
+    let bound = if found.is_whole { "" } else { "at least " };
+    let more = if is_more { "more " } else { "" };
+    let records = if found.count == 1 { "record matches" } else { "records match" };
+    format!("{bound}{} {more}{records}", found.count)
 }

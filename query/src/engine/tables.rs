@@ -15,7 +15,7 @@ use super::sql::query_error;
 use crate::error::{QueryError, in_order};
 use crate::output::completeness::completeness;
 use crate::output::table::Table;
-use crate::response::AggregateRequest;
+use crate::response::{AggregateRequest, Remark, RemarkKind};
 use crate::rollups::reader::Reader;
 use crate::services::requests;
 
@@ -89,7 +89,9 @@ impl QueryContext {
                 .concat();
         table.notes.extend(series.note);
         table.percentiles_exact = series.exact;
-        table.notes.extend((!series.exact).then(|| APPROXIMATE_NOTE.to_owned()));
+        if !series.exact {
+            table.remarks.push(Remark::new(RemarkKind::Approximate, APPROXIMATE_NOTE));
+        }
         Ok(Some(table))
     }
 }

@@ -11,7 +11,7 @@ use crate::analysis::{self, Budget, Diagnosis, Source};
 use crate::error::{QueryError, in_order};
 use crate::language::Query;
 use crate::limits::WHY_RECORDS_MAX;
-use crate::response::{Completeness, WhyAnswer, WhyRequest};
+use crate::response::{WhyAnswer, WhyRequest};
 
 impl QueryEngine {
     /// The root causes of the incidents of a time range.
@@ -43,8 +43,8 @@ impl QueryEngine {
 }
 
 impl Answer for Diagnosis {
-    fn remarks(&mut self) -> (&mut Vec<String>, &mut Completeness) {
-        self.answer.remarks()
+    fn annotations(&mut self) -> super::report::Annotations<'_> {
+        self.answer.annotations()
     }
 }
 

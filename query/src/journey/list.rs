@@ -214,7 +214,14 @@ pub(crate) fn page_of<'a>(
         format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
     });
     let (notes, completeness) = (note.into_iter().collect(), completeness(&coverage));
-    Ok(JourneysAnswer { journeys, next_cursor: None, has_others, notes, completeness })
+    Ok(JourneysAnswer {
+        journeys,
+        next_cursor: None,
+        has_others,
+        notes,
+        remarks: Vec::new(),
+        completeness,
+    })
 }
 
 /// One line of a list without the first error, which needs another search.

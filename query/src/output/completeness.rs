@@ -1,12 +1,12 @@
 //! Says which data an answer has searched, and what is missing.
 
-use needle_api::{Completeness, CompletenessState, TIMED_OUT};
+use needle_api::{Completeness, CompletenessState};
 use needle_storage::{Coverage, CoveredTime};
 
 /// Which data was searched and which could not be read.
 pub(crate) fn completeness(coverage: &Coverage) -> Completeness {
-    let mut reasons = coverage.failures.clone();
-    reasons.extend(coverage.covered.map(timed_out));
+    let mut reasons = Vec::from_iter(coverage.covered.map(timed_out));
+    reasons.extend(coverage.failures.iter().cloned());
     let state =
         if reasons.is_empty() { CompletenessState::Complete } else { CompletenessState::Partial };
     Completeness {
@@ -25,8 +25,8 @@ pub(crate) fn timed_out(covered: CoveredTime) -> String {
     };
     let time = jiff::Timestamp::from_nanosecond(time.0.into()).expect("jiff has the year 2554");
     format!(
-        "{TIMED_OUT} {side} {time} is searched completely: use a shorter time range or a longer \
-         timeout"
+        "timed out, so only the time {side} {time} is searched completely: use a shorter time \
+         range or a longer timeout"
     )
 }
 

@@ -4,5 +4,6 @@ pub(crate) mod completeness;
 pub(crate) mod human_duration;
 pub(crate) mod plain_text;
 pub(crate) mod record_error;
+pub(crate) mod row;
 pub(crate) mod table;
 pub(crate) mod ui_link;

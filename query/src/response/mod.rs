@@ -21,6 +21,8 @@ pub struct SearchAnswer {
     /// Warnings that the query may not mean what the user intended, for example because no record
     /// has one of its fields.
     pub notes: Vec<String>,
+    /// The same notes as data.
+    pub remarks: Vec<Remark>,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -129,6 +129,19 @@ pub struct FieldValuesRequest {
     pub limit: Option<usize>,
 }
 
+/// Parameters for the fields of matching records and the values of some of them.
+#[derive(Clone, Debug, Default)]
+pub struct FacetsRequest {
+    /// The query and the time range.
+    pub of: Scope,
+    /// The fields whose values are counted.
+    pub names: Vec<String>,
+    /// Only values with this text, compared without case. It also adds the fields that have one.
+    pub find: String,
+    /// Maximum number of values of a field; 20 by default.
+    pub limit: Option<usize>,
+}
+
 /// Parameters for the patterns of log messages.
 #[derive(Clone, Debug, Default)]
 pub struct PatternsRequest {

@@ -140,7 +140,10 @@ impl ComparePlan {
             };
             match difference {
                 Ok(it) => fields.push(FieldDifference { is_outcome: self.is_outcome(place), ..it }),
-                Err(reason) => skipped.push(SkippedField { field, reason }),
+                Err(reason) => {
+                    let nearly_unique = !self.queries(place) && is_nearly_unique(counted);
+                    skipped.push(SkippedField { field, reason, nearly_unique });
+                }
             }
         }
         fields.sort_by(|one, other| {
@@ -163,6 +166,7 @@ impl ComparePlan {
             skipped,
             more,
             notes: Vec::new(),
+            remarks: Vec::new(),
             completeness: completeness(&coverage),
         }
     }
@@ -228,11 +232,18 @@ fn reason_to_skip(field: &ComparedField) -> Option<String> {
         Some(SkipReason::TooMany) => {
             Some(format!("it has too many values to compare, on {records} records"))
         }
-        None if values > UNIQUE_VALUES_MIN && values as u64 * RECORDS_PER_VALUE_MIN > records => {
+        None if is_nearly_unique(field) => {
             Some(format!("it is nearly unique: {values} values on {records} records"))
         }
         None => None,
     }
+}
+
+fn is_nearly_unique(field: &ComparedField) -> bool {
+    let values = field.values.len();
+    field.skip_reason.is_none()
+        && values > UNIQUE_VALUES_MIN
+        && values as u64 * RECORDS_PER_VALUE_MIN > field.present.iter().sum::<u64>()
 }
 
 /// The values of a field whose shares differ, most different first, or `None` if no share differs.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use needle_storage::model::{RecordField, ValueKind};
+use needle_storage::model::{ORIGINAL_KEY, Record, RecordField, ValueKind};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, FieldCounts, Histogram, HistogramCounts, TimeBuckets};
 
@@ -85,6 +85,7 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
         fields,
         more: counts.more,
         notes: Vec::new(),
+        remarks: Vec::new(),
         completeness: completeness(coverage),
     }
 }
@@ -106,6 +107,24 @@ pub(crate) fn resource_name(key: &str, is_attribute_too: bool) -> String {
     } else {
         format!("resource.{key}")
     }
+}
+
+/// The values that a user can select a record by, each with the name of its field in queries.
+pub(crate) fn named_values(record: &Record) -> Vec<(String, String)> {
+    let common = record.common();
+    let mut values = vec![("service".to_owned(), common.service.clone())];
+    values.push(match record {
+        Record::Log(log) => ("level".to_owned(), log.severity.level().to_owned()),
+        Record::Span(span) => ("name".to_owned(), span.name.clone()),
+    });
+    for (key, value) in common.attributes.iter().filter(|(key, _)| key != ORIGINAL_KEY) {
+        values.push((attribute_name(key), value.text()));
+    }
+    for (key, value) in common.resource.iter().filter(|(key, _)| key != "service.name") {
+        let is_attribute_too = common.attributes.iter().any(|(own, _)| own == key);
+        values.push((resource_name(key, is_attribute_too), value.text()));
+    }
+    values
 }
 
 /// Adds the counts of another field with the same name.
@@ -184,6 +203,7 @@ impl ValuesPlan {
             without,
             exact: counts.overflow.is_empty(),
             notes: Vec::new(),
+            remarks: Vec::new(),
             completeness: completeness(&counts.coverage),
         }
     }

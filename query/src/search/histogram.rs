@@ -97,6 +97,7 @@ impl HistogramPlan {
             groups,
             other,
             notes: Vec::new(),
+            remarks: Vec::new(),
             completeness,
         }
     }

@@ -70,6 +70,7 @@ impl Plan {
             buckets: count,
             bands: tally.bands(),
             notes: Vec::new(),
+            remarks: Vec::new(),
             completeness,
         }
     }

@@ -87,6 +87,7 @@ pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
         next_cursor: end.map(|place| cursor::of_record(order, place)),
         records: found.records,
         notes: Vec::new(),
+        remarks: Vec::new(),
         completeness: completeness(&found.coverage),
     }
 }

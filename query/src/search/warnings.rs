@@ -10,7 +10,8 @@ use needle_storage::model::Within;
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
 use crate::language::{
-    LEVELS, NAMES, fallback_keys, has_other_meaning, is_beside_status, is_fallback, nearest,
+    LEVELS, NAMES, Query, describe, fallback_keys, has_other_meaning, is_beside_status,
+    is_fallback, nearest,
 };
 
 /// The fields of so many shards count for every query, beside those of its time range.
@@ -61,6 +62,36 @@ pub(crate) fn of(
         }
     }
     notes.into_iter().collect()
+}
+
+/// The warnings for the names of fields that stand as words in a `where`, as in
+/// `where user_id is not null`.
+pub(crate) fn on_words_in_where(
+    query: &Query,
+    known: impl Fn() -> Option<FieldCounts>,
+) -> Vec<String> {
+    let text = query.translated_text();
+    if !text.contains('|') {
+        return Vec::new();
+    }
+    let terms = describe(text, None).clauses.into_iter().skip(1).flat_map(|clause| clause.terms);
+    let places = terms.filter(|term| term.field.is_none()).map(|term| term.range());
+    let is_name = |word: &&str| word.chars().all(|c| c.is_alphanumeric() || "_.-".contains(c));
+    let words = Vec::from_iter(places.map(|place| &text[place]).filter(is_name));
+    let Some(known) = words.first().and_then(|_| known()) else { return Vec::new() };
+
+    let is_field = |word: &&str| {
+        NAMES.contains(word)
+            || known.attributes.contains_key(*word)
+            || known.resource.contains_key(*word)
+    };
+    let warning = |name| {
+        format!(
+            "`{name}` is searched for as a word: to test the field, write `{name}:*`, \
+             `{name}!=null` or `{name}:*text*`"
+        )
+    };
+    words.into_iter().filter(is_field).map(warning).collect()
 }
 
 /// What a condition tests, without its values.

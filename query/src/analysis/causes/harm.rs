@@ -40,6 +40,15 @@ pub(super) fn of(timeline: &Timeline, findings: &[Finding]) -> (BTreeMap<u32, Hu
             known.harm = known.harm.max(new.harm);
         }
     }
+
+    // A line without an id may be of a request that is counted by its id, so only one kind counts.
+    let has_id = |hurt: &Hurt| timeline.request(&hurt.point).has_id();
+    let weight = |with_id: bool| -> f64 {
+        all.values().filter(|it| has_id(it) == with_id).map(|it| timeline.weight(&it.point)).sum()
+    };
+    let keeps_ids = 2.0 * weight(true) >= weight(false);
+    all.retain(|_, hurt| has_id(hurt) == keeps_ids);
+
     let of_requests = all.values().map(|it| it.harm * timeline.weight(&it.point)).sum::<f64>();
     let silences = findings.iter().filter(|it| it.is_silence());
     let missing = silences.map(|silence| silence.rise.during.marks).fold(0.0, f64::max);

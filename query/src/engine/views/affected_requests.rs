@@ -34,6 +34,15 @@ pub(super) struct AffectedRequests {
     background: Hashes,
 }
 
+/// An error in a journey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct JourneyFailure {
+    /// The hash of the id of the journey.
+    pub(super) journey: u64,
+    /// The time of the log, or the start of the span.
+    pub(super) time: UnixNanos,
+}
+
 /// The errors with one id.
 struct Candidate<'g> {
     service: &'g str,
@@ -71,7 +80,7 @@ impl AffectedRequests {
         if !candidates.is_empty() {
             found.look_up(context, &candidates, range)?;
         }
-        found.total = found.requests_among(&found.journeys_of(by_id.map(|errors| errors[0].1)));
+        found.total = found.requests_among(&found.failures_of(by_id.map(|errors| errors[0].1)));
         Ok(found)
     }
 
@@ -100,22 +109,24 @@ impl AffectedRequests {
         Ok(())
     }
 
-    /// The hashes of the journeys of some errors, ascending and different.
-    pub(super) fn journeys_of<'e>(
+    /// The first of some errors in each of their journeys, ascending by the journey.
+    pub(super) fn failures_of<'e>(
         &self,
         errors: impl Iterator<Item = &'e JourneyError>,
-    ) -> Vec<u64> {
-        let mut all =
-            Vec::from_iter(errors.map(|it| *self.journeys.get(&it.hash).unwrap_or(&it.hash)));
+    ) -> Vec<JourneyFailure> {
+        let mut all = Vec::from_iter(errors.map(|error| JourneyFailure {
+            journey: *self.journeys.get(&error.hash).unwrap_or(&error.hash),
+            time: error.record.1,
+        }));
         // They are nearly sorted, which this sort uses.
         all.sort();
-        all.dedup();
+        all.dedup_by_key(|failure| failure.journey);
         all
     }
 
-    /// The number of requests among some journeys.
-    pub(super) fn requests_among(&self, journeys: &[u64]) -> u64 {
-        journeys.iter().filter(|journey| !self.background.contains(journey)).count() as u64
+    /// The number of requests among the journeys of some failures.
+    pub(super) fn requests_among(&self, failures: &[JourneyFailure]) -> u64 {
+        failures.iter().filter(|it| !self.background.contains(&it.journey)).count() as u64
     }
 }
 

@@ -197,8 +197,9 @@ impl QueryEngine {
             return scope
                 .with(&format!("{condition} | where journey({})", scope.query.records_text()));
         }
-        plan.notes =
-            vec!["the steps of the query do not apply to the records of other services".to_owned()];
+        let note = "the steps of the query do not apply to the records of other services";
+        plan.notes = vec![note.to_owned()];
+        plan.remarks = vec![needle_api::Remark::new(needle_api::RemarkKind::Warning, note)];
         scope.with(condition)
     }
 }

@@ -86,6 +86,7 @@ impl QueryEngine {
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
                 notes,
+                remarks: Vec::new(),
                 completeness: completeness(&context.snapshot.coverage_of_parts()),
             })
         })
@@ -237,7 +238,7 @@ fn merged(shapes: Shapes) -> Vec<Group> {
     }
     groups.retain(|group| group.tally.count > 0);
     for group in &mut groups {
-        group.tally.journeys.sort_unstable_by_key(|error| error.hash);
+        group.tally.journeys.sort_unstable_by_key(|error| (error.hash, error.record.1));
         group.tally.journeys.dedup_by_key(|error| error.hash);
     }
     groups.sort_by(|one, other| {
@@ -290,7 +291,7 @@ fn described(
         .zip(context.snapshot.time_bounds())
         .is_some_and(|(start, (first, _))| first < start);
     let mut described = Vec::new();
-    let mut hashes = Vec::new();
+    let mut failures = Vec::new();
     for ((group, example), fields) in groups.into_iter().zip(newest).zip(fields) {
         let parts =
             ErrorText::fields().map(|names| first_text(&fields, &names).unwrap_or_default().1);
@@ -306,7 +307,7 @@ fn described(
         let first_seen = group.tally.first.unwrap_or(last_seen);
         let message = if location.is_some() { text.title() } else { readable(&group.text) };
         let [.., name, _] = &parts;
-        let affected = requests.journeys_of(group.tally.journeys.iter());
+        let affected = requests.failures_of(group.tally.journeys.iter());
         described.push(ErrorGroup {
             id: format!(
                 "{:016x}",
@@ -335,9 +336,9 @@ fn described(
             example,
             journeys,
         });
-        hashes.push(affected);
+        failures.push(affected);
     }
-    fold_by_requests(&mut described, &hashes);
+    fold_by_requests(&mut described, &failures);
     Ok(described)
 }
 

@@ -1,25 +1,84 @@
-//! Finds the groups of errors that one failure causes: those that have the same requests.
+//! Finds the groups of errors that one failure causes.
+//!
+//! Groups with the same requests are one failure. So is a group whose requests have nearly all
+//! failed earlier in other groups: each route of a caller has only a part of the callee's requests.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
+use needle_storage::model::Record;
+
+use super::affected_requests::JourneyFailure;
 use crate::journey::first_error::ended;
 use crate::response::ErrorGroup;
 
-/// Two groups have the same requests if each shares at least nine in ten with the other.
+/// "The same" and "nearly all" requests are at least nine in ten.
 const SHARED_TENTHS_MIN: usize = 9;
 /// A request with errors of more groups says nothing about two of them.
 const GROUPS_OF_REQUEST_MAX: usize = 32;
 
-/// Folds groups with the same `requests` into their origin: the exception that ended first, or else
-/// the error that did.
-pub(super) fn fold_by_requests(groups: &mut [ErrorGroup], requests: &[Vec<u64>]) {
+/// Folds groups into their origin: the exception that came first, or else the error that did.
+/// `failures` has those of each group.
+pub(super) fn fold_by_requests(groups: &mut [ErrorGroup], failures: &[Vec<JourneyFailure>]) {
     let mut order = Vec::from_iter(0..groups.len());
-    let is_plain = |group: &ErrorGroup| group.kind.is_none() && group.location.is_none();
     order.sort_by_key(|at| (is_plain(&groups[*at]), ended(&groups[*at].example)));
-    let leads = folded_into(&Vec::from_iter(order.iter().map(|at| requests[*at].as_slice())));
-    for (at, lead) in order.iter().zip(leads) {
-        groups[*at].folded_into = lead.map(|lead| groups[order[lead]].id.clone());
+    let journeys = |at: &usize| Vec::from_iter(failures[*at].iter().map(|it| it.journey));
+    let journeys = Vec::from_iter(order.iter().map(journeys));
+    let same = folded_into(&Vec::from_iter(journeys.iter().map(Vec::as_slice)));
+    let mut leads = vec![None; groups.len()];
+    for (at, lead) in order.iter().zip(same) {
+        leads[*at] = lead.map(|lead| order[lead]);
     }
+
+    // A group stands for those that are folded into it, and takes them along.
+    let unfolded = (0..groups.len()).filter(|at| leads[*at].is_none());
+    let origins = earlier_origins(unfolded.map(|at| (at, &groups[at], &failures[at][..])));
+    for (at, lead) in leads.into_iter().enumerate() {
+        let lead = origins.get(&lead.unwrap_or(at)).copied().or(lead);
+        groups[at].folded_into = lead.map(|lead| groups[lead].id.clone());
+    }
+}
+
+fn is_plain(group: &ErrorGroup) -> bool {
+    group.kind.is_none() && group.location.is_none()
+}
+
+/// For each group whose requests have nearly all failed earlier elsewhere, the group in which the
+/// most did. That group has requests that failed first in it.
+fn earlier_origins<'g>(
+    groups: impl Iterator<Item = (usize, &'g ErrorGroup, &'g [JourneyFailure])>,
+) -> BTreeMap<usize, usize> {
+    // Of the failed spans of a request, the innermost starts last and fails first. Of two logs in
+    // the same millisecond, that of the smaller group says more.
+    let mut members = Vec::new();
+    let mut sizes = BTreeMap::new();
+    for (at, group, failures) in groups {
+        let is_span = matches!(group.example, Record::Span(_));
+        sizes.insert(at, failures.len());
+        for JourneyFailure { journey, time } in failures {
+            let place = if is_span { u64::MAX - time.0 } else { time.0 };
+            members.push((*journey, (is_plain(group), is_span, place, failures.len()), at));
+        }
+    }
+    members.sort_unstable();
+
+    // For each group, the number of its requests that failed first in each other group.
+    let mut earlier: BTreeMap<usize, BTreeMap<usize, usize>> = BTreeMap::new();
+    let requests = members.chunk_by(|one, other| one.0 == other.0);
+    for request in requests.filter(|members| members.len() <= GROUPS_OF_REQUEST_MAX) {
+        let (_, _, origin) = request[0];
+        for (_, _, later) in &request[1..] {
+            *earlier.entry(*later).or_default().entry(origin).or_default() += 1;
+        }
+    }
+    earlier.retain(|at, origins| {
+        origins.values().sum::<usize>() * 10 >= sizes[at] * SHARED_TENTHS_MIN
+    });
+
+    let origin_of = |(at, origins): (&usize, &BTreeMap<usize, usize>)| {
+        let unfolded = origins.iter().filter(|(origin, _)| !earlier.contains_key(origin));
+        Some((*at, *unfolded.max_by_key(|(_, requests)| **requests)?.0))
+    };
+    earlier.iter().filter_map(origin_of).collect()
 }
 
 /// For each group, the first earlier one with the same requests that is not folded itself. A group

@@ -165,7 +165,7 @@ fn a_search_for_the_name_of_a_pod_suggests_its_field() {
     shop.log("shop", 1, "paid").attribute("k8s.pod.name", "shop-7d9f-x2x");
     let store = TestStore::of_records(&shop.records);
     for (query, meant) in
-        [("paid shop-7d9f-x2x", "`paid pod:shop-7d9f-x2x`"), ("shop", "`service:shop`")]
+        [("paid shop-7d9f-x2x", "`paid k8s.pod.name:shop-7d9f-x2x`"), ("shop", "`service:shop`")]
     {
         let notes = store.search(query).notes;
         assert!(notes.len() == 1 && notes[0].ends_with(meant), "{notes:?}");

@@ -25,6 +25,8 @@ pub struct Table {
     pub completeness: Completeness,
     /// Warnings, for example that no record has one of the fields.
     pub notes: Vec<String>,
+    /// The same notes as data.
+    pub remarks: Vec<needle_api::Remark>,
     /// Whether its percentiles are exact. If not, their error is up to 0.4 %.
     pub percentiles_exact: bool,
     rows: Rows,
@@ -45,7 +47,14 @@ impl Table {
     pub(crate) fn new(rows: Rows, completeness: Completeness) -> Table {
         let columns =
             rows.columns().map(|(name, kind)| TableColumnSummary { name, kind }).collect();
-        Table { columns, completeness, notes: Vec::new(), percentiles_exact: true, rows }
+        Table {
+            columns,
+            completeness,
+            notes: Vec::new(),
+            remarks: Vec::new(),
+            percentiles_exact: true,
+            rows,
+        }
     }
 
     /// The number of rows.

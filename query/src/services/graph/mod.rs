@@ -101,6 +101,7 @@ pub(crate) fn answer(
         unanswered,
         inferred_from,
         notes: Vec::new(),
+        remarks: Vec::new(),
         completeness,
     })
 }

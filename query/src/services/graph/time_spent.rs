@@ -39,6 +39,7 @@ pub(crate) fn answer(
         journeys,
         total_ns,
         notes: Vec::new(),
+        remarks: Vec::new(),
         completeness: completeness(&coverage),
     })
 }

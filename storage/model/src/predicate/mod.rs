@@ -223,7 +223,7 @@ impl Predicate {
     /// other attributes are removed.
     pub fn simplify_for(&self, fields: &FieldCounts) -> Predicate {
         let has = |known: &BTreeMap<String, _>, keys: &[String]| {
-            fields.more || keys.iter().any(|key| known.contains_key(key))
+            keys.iter().any(|key| known.contains_key(key))
         };
         let all = |predicates: &[Predicate]| {
             predicates.iter().map(|inner| inner.simplify_for(fields)).collect()
@@ -278,13 +278,19 @@ impl Predicate {
                 field: Field::Any(keys) | Field::Attribute(keys) | Field::Resource(keys),
                 test,
             } if !fields.may_pass(keys, test.needs_text()) => Predicate::NOTHING,
-            Predicate::Field { field: Field::Any(keys), test } if !has(&fields.resource, keys) => {
-                let known = keys
-                    .iter()
-                    .filter(|key| fields.attributes.contains_key(*key))
-                    .cloned()
-                    .collect();
-                Predicate::Field { field: Field::Attribute(known), test: test.clone() }
+            Predicate::Field {
+                field: field @ (Field::Any(keys) | Field::Attribute(keys)),
+                test,
+            } if !fields.more
+                && (matches!(field, Field::Attribute(_)) || !has(&fields.resource, keys)) =>
+            {
+                let known = keys.iter().filter(|key| fields.attributes.contains_key(*key));
+                match Vec::from_iter(known.cloned()) {
+                    none if none.is_empty() => Predicate::NOTHING,
+                    known => {
+                        Predicate::Field { field: Field::Attribute(known), test: test.clone() }
+                    }
+                }
             }
             other => other.clone(),
         }
@@ -523,6 +529,11 @@ pub enum FieldTest {
 }
 
 impl FieldTest {
+    /// Whether the value of an attribute passes it.
+    pub fn passes(&self, value: &crate::Value) -> bool {
+        value_test::owned_value_holds(self, value)
+    }
+
     /// The same test for whole values only.
     pub fn of_whole(&self) -> &FieldTest {
         match self {

@@ -21,6 +21,11 @@ impl Wildcard {
         Wildcard { pieces: vec![text.to_owned()] }
     }
 
+    /// The texts between its stars.
+    pub fn pieces(&self) -> &[String] {
+        &self.pieces
+    }
+
     /// Whether the whole text matches. This takes linear time, because the leftmost position for
     /// each piece is always the best one.
     pub fn matches(&self, text: &str) -> bool {

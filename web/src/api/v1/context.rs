@@ -7,7 +7,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::parameters::{
-    CurrentTenant, QueryWithTimeout, TimeoutParameter, non_empty, number, point,
+    CurrentTenant, QueryWithTimeout, TimeoutParameter, boolean, non_empty, number, point,
 };
 use super::response;
 use crate::error::{ApiError, ErrorBody};
@@ -38,6 +38,9 @@ pub(crate) struct ContextParameters {
     same: Option<String>,
     /// A query without steps. Only its matches count as earlier and later records.
     within: Option<String>,
+    /// Whether each record and each span event gets its `row`; `false` by default.
+    #[param(value_type = Option<bool>)]
+    rows: Option<String>,
 }
 
 /// Returns a record with those around it in the same file, pod, instance, host or service.
@@ -61,6 +64,7 @@ pub(crate) async fn context(
         value: String::new(),
         hint: format!("give the `{field}` of a record"),
     };
+    let has_rows = boolean("rows", parameters.rows, false)?;
     let record_id = number("record_id", parameters.record_id, usize::MAX)?;
     let request = query::ContextRequest {
         record_id: record_id.ok_or_else(|| missing("record_id", "record_id"))? as u64,
@@ -72,5 +76,5 @@ pub(crate) async fn context(
     };
     let answer = web.within(timeout, web.engine().context(&tenant, request)).await?;
     let answer = answer.ok_or(ApiError::UnknownRecord)?;
-    Ok(response::json(move || answer).await)
+    Ok(response::with_records(answer, has_rows).await)
 }

@@ -1,14 +1,14 @@
-//! Implements `GET /api/v1/fields` and `GET /api/v1/fields/{name}/values`.
+//! Implements `GET /api/v1/fields`, `GET /api/v1/fields/{name}/values` and `GET /api/v1/facets`.
 
 use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use axum::response::Response;
-use needle_api::{FieldValuesAnswer, FieldsAnswer};
+use needle_api::{FacetsAnswer, FieldValuesAnswer, FieldsAnswer};
 use needle_query as query;
 use serde::Deserialize;
 
 use super::call::InRange;
-use super::parameters::{QueryParameter, RangeParameters, TimeoutParameter, number};
+use super::parameters::{QueryParameter, RangeParameters, TimeoutParameter, names, number};
 use crate::error::{ApiError, ErrorBody};
 
 /// Parameters for the values of a field.
@@ -61,6 +61,44 @@ pub(crate) async fn values(
     let prefix = parameters.prefix.unwrap_or_default();
     let request = query::FieldValuesRequest { name, of, prefix, limit };
     call.json(call.engine.field_values(&call.tenant, request)).await
+}
+
+/// Parameters for the values of several fields.
+#[derive(Clone, Debug, Default, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct FacetsParameters {
+    /// The query. An empty one and `*` match everything.
+    q: Option<String>,
+    /// Up to 32 names of fields, separated by commas. The values of a field are counted without the
+    /// conditions that select some of them.
+    names: Option<String>,
+    /// Only values with this text, compared without case. It adds up to 32 fields in which the
+    /// newest 200 records with the text have it.
+    find: Option<String>,
+    /// Maximum number of values of a field: 20 by default, up to 1,000.
+    #[param(value_type = Option<usize>, minimum = 1)]
+    limit: Option<String>,
+}
+
+/// Lists the fields of matching records, and the most frequent values of some of them.
+#[utoipa::path(
+    get,
+    path = "/api/v1/facets",
+    tag = "fields",
+    params(FacetsParameters, RangeParameters, TimeoutParameter),
+    responses((status = 200, description = "Fields and values", body = FacetsAnswer))
+)]
+pub(crate) async fn facets(
+    InRange(call, parameters): InRange<FacetsParameters>,
+) -> Result<Response, ApiError> {
+    let request = query::FacetsRequest {
+        of: call.scope("facets", parameters.q.as_deref()).await?,
+        names: names(parameters.names.as_deref()),
+        find: parameters.find.unwrap_or_default(),
+        limit: number("limit", parameters.limit, usize::MAX)?,
+    };
+    call.json(call.engine.facets(&call.tenant, request)).await
 }
 
 /// The name of a field in the path.

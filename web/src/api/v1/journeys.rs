@@ -73,8 +73,9 @@ pub(crate) async fn journeys(
             return Err(ApiError::Parameter { name: "sort", value: other.to_owned(), hint });
         }
     };
-    let mut request = SearchParameters { q, limit, cursor, order, fields, suggest: None }
-        .request(scope, call.web.settings())?;
+    let mut request =
+        SearchParameters { q, limit, cursor, order, fields, rows: None, suggest: None }
+            .request(scope, call.web.settings())?;
     request.only = match non_empty(only).as_deref() {
         None => None,
         Some("requests") => Some(JourneyKind::Request),

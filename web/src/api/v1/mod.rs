@@ -35,6 +35,7 @@ mod services_graph;
 mod session;
 mod sql;
 mod status;
+mod suggestions;
 mod table;
 mod tail;
 mod time_spent;
@@ -52,12 +53,14 @@ pub(crate) fn routes(routes: Routes) -> Routes {
     routes
         .route(Read, routes!(search::search))
         .route(Read, routes!(search::count))
+        .route(Read, routes!(suggestions::suggestions))
         .route(Read, routes!(aggregate::aggregate))
         .route(Read, routes!(describe::describe))
         .route(Read, routes!(histogram::histogram))
         .route(Read, routes!(latency::latency))
         .route(Read, routes!(fields::fields))
         .route(Read, routes!(fields::values))
+        .route(Read, routes!(fields::facets))
         .route(Read, routes!(patterns::patterns))
         .route(Read, routes!(compare::compare))
         .route(Read, routes!(journeys::journeys))

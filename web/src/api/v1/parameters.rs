@@ -120,9 +120,12 @@ pub(crate) struct SearchParameters {
     pub(super) order: Option<String>,
     /// Names of fields, separated by commas. Each entry gets their values in `fields`.
     pub(super) fields: Option<String>,
+    /// Whether each record and each span event gets its `row`; `false` by default.
+    #[param(value_type = Option<bool>)]
+    pub(super) rows: Option<String>,
     /// How long an empty search tries other queries, to suggest one in `notes`: with `quick` five
     /// times as long as the search took, with `true` up to a second. Without it, they are tried
-    /// only among up to 10,000 records.
+    /// only among up to 10,000 records. `GET /api/v1/suggestions` does not delay the answer.
     pub(super) suggest: Option<String>,
 }
 

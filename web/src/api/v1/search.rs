@@ -2,14 +2,14 @@
 
 use axum::response::Response;
 use needle_api::record::{Attributes, Record};
-use needle_api::{Completeness, CountAnswer};
-use needle_query as query;
+use needle_api::{Completeness, CountAnswer, Remark};
+use needle_query::{self as query, RowMaker};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::call::InRange;
 use super::parameters::{
-    QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, names,
+    QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, boolean, names,
 };
 use super::response;
 use crate::error::ApiError;
@@ -26,6 +26,9 @@ pub(crate) struct SearchAnswer {
     /// Warnings that the query may not mean what the user intended. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    remarks: Vec<Remark>,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -43,6 +46,8 @@ pub(crate) async fn search(
 ) -> Result<Response, ApiError> {
     let scope = call.scope("search", parameters.q.as_deref()).await?;
     let names = names(parameters.fields.as_deref());
+    let has_rows = boolean("rows", parameters.rows.clone(), false)?;
+    let marked = has_rows.then(|| scope.query.clone());
     let request = parameters.request(scope, call.web.settings())?;
     // A page that times out has a cursor, so a client that pages misses nothing.
     let engine = call.web.engine_within(call.timeout.allowing_partial());
@@ -54,7 +59,8 @@ pub(crate) async fn search(
     };
     let (answer, fields) = call.web.within(call.timeout, found).await?;
     Ok(response::json(move || {
-        let mut answer = SearchAnswer::from(answer);
+        let rows = marked.as_ref().map(RowMaker::of);
+        let mut answer = SearchAnswer::of(answer, rows.as_ref());
         for (record, fields) in answer.records.iter_mut().zip(fields) {
             record.fields = Some(Attributes(fields.into()));
         }
@@ -79,15 +85,16 @@ pub(crate) async fn count(
     call.json(call.engine.count(&call.tenant, request)).await
 }
 
-impl From<query::SearchAnswer> for SearchAnswer {
-    fn from(answer: query::SearchAnswer) -> SearchAnswer {
-        let query::SearchAnswer { records, next_cursor, notes, completeness } = answer;
-        SearchAnswer {
-            records: records.into_iter().map(Record::from).collect(),
-            next_cursor,
-            notes,
-            completeness,
-        }
+impl SearchAnswer {
+    /// The JSON form of an answer, with rows if there is a maker for them.
+    fn of(answer: query::SearchAnswer, rows: Option<&RowMaker>) -> SearchAnswer {
+        let query::SearchAnswer { records, next_cursor, notes, remarks, completeness } = answer;
+        let convert = |record| match rows {
+            Some(rows) => rows.record(record),
+            None => Record::from(record),
+        };
+        let records = records.into_iter().map(convert).collect();
+        SearchAnswer { records, next_cursor, notes, remarks, completeness }
     }
 }
 
@@ -103,6 +110,7 @@ mod tests {
             records: vec![model::Record::Log(model::Log::default())],
             next_cursor: Some("c".to_owned()),
             notes: vec!["no record has the field `x`".to_owned()],
+            remarks: Vec::new(),
             completeness: query::Completeness {
                 state: query::CompletenessState::Partial,
                 reasons: vec!["shard 7 cannot be read".to_owned()],
@@ -111,7 +119,7 @@ mod tests {
                 covered: None,
             },
         };
-        let written = serde_json::to_value(SearchAnswer::from(answer)).unwrap();
+        let written = serde_json::to_value(SearchAnswer::of(answer, None)).unwrap();
         assert_eq!(written["records"][0]["kind"], "log");
         assert_eq!(written["next_cursor"], "c");
         assert_eq!(written["notes"], json!(["no record has the field `x`"]));
@@ -125,7 +133,7 @@ mod tests {
     #[test]
     fn the_last_page_has_a_null_cursor() {
         let written =
-            serde_json::to_value(SearchAnswer::from(query::SearchAnswer::default())).unwrap();
+            serde_json::to_value(SearchAnswer::of(query::SearchAnswer::default(), None)).unwrap();
         assert_eq!(
             written,
             json!({

@@ -31,6 +31,9 @@ pub(crate) struct TableAnswer {
     /// Warnings, for example that no record has one of the fields.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    remarks: Vec<needle_api::Remark>,
 }
 
 /// A column of a table.
@@ -138,9 +141,10 @@ impl From<query::Table> for TableAnswer {
             .iter()
             .map(|column| TableColumn { name: column.name.clone(), r#type: column.kind.clone() });
         let (completeness, notes) = (table.completeness.clone(), table.notes.clone());
+        let remarks = table.remarks.clone();
         let (columns, percentiles_exact) =
             (columns.collect(), (!table.percentiles_exact).then_some(false));
-        TableAnswer { columns, completeness, percentiles_exact, notes, rows: Rows(table) }
+        TableAnswer { columns, completeness, percentiles_exact, notes, remarks, rows: Rows(table) }
     }
 }
 

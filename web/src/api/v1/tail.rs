@@ -7,12 +7,12 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt};
 use needle_api::record::Record;
-use needle_query::TailEvent;
 use needle_query::model::RecordId;
+use needle_query::{RowMaker, TailEvent};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::parameters::{CurrentTenant, Parameters, non_empty, number};
+use super::parameters::{CurrentTenant, Parameters, boolean, non_empty, number};
 use crate::error::{ApiError, ErrorBody};
 use crate::state::Web;
 
@@ -32,6 +32,9 @@ pub(crate) struct TailParameters {
     /// Number of older matches to send first; 0 by default.
     #[param(value_type = Option<usize>)]
     backfill: Option<String>,
+    /// Whether each record and each span event gets its `row`; `false` by default.
+    #[param(value_type = Option<bool>)]
+    rows: Option<String>,
 }
 
 /// Data of a `gap` event: some records were skipped, because the client was too slow or resumed too
@@ -84,13 +87,14 @@ pub(crate) async fn tail(
         number("backfill", parameters.backfill, web.settings().tail_backfill_max)?.unwrap_or(0);
     let heartbeat = web.settings().tail_heartbeat();
     let query = web.parse("tail", parameters.q.as_deref()).await?;
+    let rows = boolean("rows", parameters.rows, false)?.then(|| RowMaker::of(&query));
     let events = web.engine().tail(&tenant, query, cursor, backfill, heartbeat).await?;
     // The guard lives as long as the stream, so that the gauge decreases when the client
     // disconnects.
     let guard = web.metrics().tail_begins();
     let events = events.map(move |tailed| {
         let _ = &guard;
-        Ok(event(tailed))
+        Ok(event(tailed, rows.as_ref()))
     });
     let events = events.take_until(web.closing().clone().cancelled_owned());
     Ok(sent(events, heartbeat))
@@ -116,14 +120,16 @@ fn sent(
     (FOR_PROXIES, Sse::new(events).keep_alive(alive)).into_response()
 }
 
-fn event(tailed: TailEvent) -> Event {
+fn event(tailed: TailEvent, rows: Option<&RowMaker>) -> Event {
     let event = |name, cursor: RecordId, data: &str| {
         Event::default().event(name).id(cursor.0.to_string()).data(data)
     };
     match tailed {
-        TailEvent::Record { record, cursor } => {
-            event("record", cursor, record.shown(|record| json(&Record::from(record.clone()))))
-        }
+        // A row depends on the query, so only tails without rows share the JSON of a record.
+        TailEvent::Record { record, cursor } => match rows {
+            Some(rows) => event("record", cursor, &json(&rows.record(record.record().clone()))),
+            None => event("record", cursor, record.shown(|it| json(&Record::from(it.clone())))),
+        },
         TailEvent::Gap { skipped, cursor } => event("gap", cursor, &json(&TailGap { skipped })),
         TailEvent::Heartbeat { cursor } => event("heartbeat", cursor, "{}"),
     }
@@ -164,7 +170,7 @@ mod tests {
 
     async fn text(events: Vec<TailEvent>) -> String {
         let response = sent(
-            stream::iter(events).map(|tailed| Ok(event(tailed))),
+            stream::iter(events).map(|tailed| Ok(event(tailed, None))),
             std::time::Duration::from_secs(60),
         );
         assert_eq!(response.headers()["content-type"], "text/event-stream");

@@ -38,6 +38,9 @@ pub(crate) struct JourneyParameters {
     limit: Option<String>,
     /// `next_cursor` of the previous page.
     cursor: Option<String>,
+    /// Whether each record and each span event gets its `row`; `false` by default.
+    #[param(value_type = Option<bool>)]
+    rows: Option<String>,
 }
 
 /// Returns the whole tree of a journey in columns.
@@ -90,9 +93,10 @@ pub(crate) async fn journey(
     JourneyIdPath(id): JourneyIdPath,
     QueryWithTimeout { parameters, timeout }: QueryWithTimeout<JourneyParameters>,
 ) -> Result<Response, ApiError> {
+    let has_rows = boolean("rows", parameters.rows.clone(), false)?;
     let request = parameters.request(id.clone())?;
     match web.within(timeout, web.engine().journey_with_mentions(&tenant, request)).await? {
-        Some(journey) => Ok(response::json(move || journey).await),
+        Some(journey) => Ok(response::with_records(journey, has_rows).await),
         None => Err(web.unknown_id(id)),
     }
 }
@@ -194,6 +198,7 @@ mod tests {
             corrected: text("true"),
             limit: text("500"),
             cursor: text("c"),
+            rows: None,
         };
         let request = parameters.request("x".to_owned()).unwrap();
         assert!(!request.inferred && request.corrected);
