@@ -1,16 +1,17 @@
 //! Reads the answers of the API. Their types are those of `needle_api`, except for records and the
 //! nodes of journeys, which the command line also prints as they came.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use jiff::{SignedDuration, Timestamp};
 use needle_api::time::Rfc3339Time;
 use needle_api::{
-    ClockOffset, Completeness, Failure, Gap, Hub, Inference, JourneyService, Pause, SiblingGroup,
-    lenient,
+    ClockOffset, Completeness, Failure, Gap, Hub, Inference, JourneyService, MarkedText, PairKind,
+    Pause, Row, RowPair, SiblingGroup, lenient,
 };
-use needle_storage::model::UnixNanos;
+use needle_storage::model::{ORIGINAL_KEY, Severity, UnixNanos};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -129,6 +130,10 @@ pub(crate) struct Record {
     pub(crate) attributes: BTreeMap<String, Value>,
     pub(crate) resource: BTreeMap<String, Value>,
     pub(crate) record_id: Option<Value>,
+    /// What a list shows of it, if the server was asked for that.
+    pub(crate) row: Option<Row>,
+    /// Of a span. An event has the fields of a record that it needs for a row.
+    pub(crate) events: Vec<Record>,
     /// In a journey: why the record belongs to its node.
     #[serde(default, deserialize_with = "lenient")]
     pub(crate) inferred: Option<Inference>,
@@ -166,10 +171,47 @@ impl Record {
         self.label.as_ref().or(self.short_body.as_ref()).cloned().unwrap_or_else(|| self.text())
     }
 
+    /// Its row. A released server sends none, and all attributes then have the same rank.
+    pub(crate) fn row(&self) -> Cow<'_, Row> {
+        if let Some(row) = &self.row {
+            return Cow::Borrowed(row);
+        }
+        let pair = |key: &str, value: String, kind| RowPair {
+            key: key.to_owned(),
+            value: MarkedText::plain(value),
+            kind,
+        };
+        let error =
+            self.status_message.iter().map(|text| pair("error", text.clone(), PairKind::Error));
+        let attributes = self.attributes.iter().filter(|(key, _)| *key != ORIGINAL_KEY);
+        let attributes = attributes.map(|(key, value)| (key, plain(value)));
+        let attributes = attributes.filter(|(_, value)| !self.request_ids.contains(value));
+        let fields = attributes.map(|(key, value)| pair(key, value, PairKind::Field));
+        let requests =
+            self.request_ids.iter().map(|id| pair("request_id", id.clone(), PairKind::Id));
+        let trace = self.trace_id.iter().map(|id| pair("trace_id", id.clone(), PairKind::Id));
+        let pairs = error.chain(fields).chain(requests).chain(trace).collect();
+        Cow::Owned(Row { message: MarkedText::plain(self.message()), pairs })
+    }
+
+    /// The events of a span as logs of its service.
+    pub(crate) fn event_logs(&self) -> impl Iterator<Item = Record> {
+        self.events.iter().map(|event| {
+            let has_error = event.row().pairs.iter().any(|pair| pair.kind == PairKind::Error);
+            let is_error = has_error || event.name.as_deref() == Some("exception");
+            Record {
+                service: self.service.clone(),
+                severity: Some("event".to_owned()),
+                severity_number: is_error.then_some(Severity::ERROR.0),
+                ..event.clone()
+            }
+        })
+    }
+
     /// The line as it was sent, if the text is only a part of it.
     pub(crate) fn sent(&self) -> String {
         self.attributes
-            .get("log.record.original")
+            .get(ORIGINAL_KEY)
             .and_then(Value::as_str)
             .map_or_else(|| self.text(), str::to_owned)
     }

@@ -33,6 +33,7 @@ mod encrypted;
 mod errors;
 mod export;
 mod follow;
+mod found;
 mod grafana;
 mod guard;
 mod help_examples;

@@ -29,7 +29,7 @@ fn server() -> Server {
 }
 
 /// What the command prints on a terminal of this width, without colours and links.
-fn on_terminal(server: &Server, columns: usize, arguments: &str) -> String {
+pub(crate) fn on_terminal(server: &Server, columns: usize, arguments: &str) -> String {
     let needle = crate::harness::program();
     let line = format!("stty cols {columns} rows 500; {needle} {arguments} --color never");
     let output = run(Command::new("script")

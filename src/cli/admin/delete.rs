@@ -8,10 +8,10 @@ use jiff::{Timestamp, Zoned};
 use needle_api::time::Rfc3339Time;
 use needle_api::{DeleteAnswer, MatchedText, RecordsOfService, RetentionAnswer};
 
-use crate::cli::arguments::{ServerArguments, TimeArguments};
+use crate::cli::arguments::{ServerArguments, TimeArguments, TimeRange};
 use crate::cli::client::{Client, Parameters};
 use crate::cli::output::rows::{aligned, joined};
-use crate::cli::output::{commas, plural, verdict};
+use crate::cli::output::{clock, commas, plural, verdict};
 use crate::cli::response_reader::Received;
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, note, visible};
@@ -75,7 +75,7 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     if command.retention {
         return confirm_retention(command, &client);
     }
-    let mut parameters: Parameters = command.time.range(&Zoned::now())?.parameters();
+    let mut parameters: Parameters = command.range(&Zoned::now())?.parameters();
     parameters.extend(command.id.clone().map(|id| ("id", id)));
     parameters.extend(command.query.clone().map(|query| ("q", query)));
     parameters.extend(command.by.clone().map(|by| ("by", by)));
@@ -141,6 +141,37 @@ fn confirm_retention(command: &DeleteCommand, client: &Client) -> anyhow::Result
 }
 
 impl DeleteCommand {
+    /// The time range, which it prints. A script that was written for version 0.2.0 must not delete
+    /// more than it did, so with `--yes` a word such as `today` keeps the bounds of that version.
+    fn range(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+        let meant = self.time.range(now)?;
+        let released = self.time.range_with_days_from_now(now)?;
+        let mut range = meant;
+        if self.yes {
+            range.end = meant.end.min(released.end);
+            range.start =
+                meant.start.max(released.start).map(|it| range.end.map_or(it, |end| it.min(end)));
+        }
+
+        let bound = |time: Option<Timestamp>, open: &str| {
+            time.map_or(open.to_owned(), |time| clock(time, now.time_zone()))
+        };
+        if range != TimeRange::default() {
+            let start = bound(range.start, "the first record");
+            note(&format!(
+                "time range: from {start} until {}",
+                bound(range.end, "the last record")
+            ));
+        }
+        if range != meant {
+            note(
+                "with --yes, a day in words counts from the present time of day: for whole days, \
+                 write a date, or leave out --yes and confirm",
+            );
+        }
+        Ok(range)
+    }
+
     /// Shows a preview, and asks for a confirmation. Returns an exit status if nothing is to be
     /// deleted.
     fn ask(&self, preview: &DeleteAnswer) -> anyhow::Result<Option<ExitStatus>> {

@@ -8,11 +8,12 @@ use needle_api::{ErrorGroup, ErrorsAnswer};
 
 use super::patterns::sparkline;
 use crate::cli::arguments::{QuestionArguments, SelectionArguments};
-use crate::cli::client::Client;
+use crate::cli::client::{Client, Search};
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
 use crate::cli::response_reader::{Received, label_or_name};
+use crate::cli::search::suggestions::print_looser;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -41,11 +42,12 @@ pub(crate) struct ErrorsCommand {
 pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     let QuestionArguments { allow_partial, time, output, server } = &command.question;
     let now = output.now();
-    let mut parameters = time.range_or_last_hour(&now)?.parameters();
-    parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
+    let query = command.selection.query(&command.query, Some(server), output.quiet)?;
+    let search = Search { query, range: time.range_or_last_hour(&now)?, newest_first: false };
+    let mut parameters = search.parameters();
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let answer: Received<ErrorsAnswer> =
-        Client::new(server)?.ask_allowing_part("/api/v1/errors", &parameters)?;
+    let client = Client::new(server)?;
+    let answer: Received<ErrorsAnswer> = client.ask_allowing_part("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, ErrorGroup>], paint: TextStyler| {
         let folded = |lead: &ErrorGroup| {
             let all = groups.iter().map(|(_, group)| group);
@@ -67,6 +69,9 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);
+    if listed == 0 && !command.query.is_empty() {
+        print_looser(&client, &search, output);
+    }
     Ok(verdict(listed > 0, &answer.completeness, *allow_partial))
 }
 

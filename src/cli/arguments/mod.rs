@@ -212,6 +212,21 @@ impl TimeArguments {
         Ok(range)
     }
 
+    /// The range that version 0.2.0 read, for which `today` was the present time of day.
+    pub(crate) fn range_with_days_from_now(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+        let moved = |text: &Option<String>| {
+            let days = text.as_deref().and_then(time::days_from_today);
+            days.map(|days| format!("{days:+}d")).or_else(|| text.clone())
+        };
+        let bound =
+            |since, until| TimeArguments { since, until, ..TimeArguments::default() }.range(now);
+        if self.at.is_some() {
+            return TimeArguments { at: moved(&self.at), ..self.clone() }.range(now);
+        }
+        let start = bound(moved(&self.since), None)?.start;
+        Ok(TimeRange { start, end: bound(None, moved(&self.until))?.end })
+    }
+
     /// Whether neither bound is given.
     pub(crate) fn is_empty(&self) -> bool {
         self.since.is_none() && self.until.is_none() && self.at.is_none()
@@ -293,9 +308,20 @@ impl SelectionArguments {
 /// Parses a query with the parser of the server. An error has a caret below the text.
 pub(crate) fn parse_query(text: &str) -> anyhow::Result<Query> {
     Query::parse(text).map_err(|error| match error {
+        // grep writes alternatives as `a|b`, and a pipe usually has a blank before it.
+        QueryError::Language { message, caret, .. } if has_pipe_within_word(text) => {
+            anyhow!(
+                "{message}\n{caret}\nfor alternatives, write 'a OR b', or -E 'a|b' in grep and tail"
+            )
+        }
         QueryError::Language { message, caret, .. } => anyhow!("{message}\n{caret}"),
         error => anyhow!(error),
     })
+}
+
+fn has_pipe_within_word(text: &str) -> bool {
+    let before = Query::pipe_position(text).map(|pipe| &text[..pipe]);
+    before.is_some_and(|before| before.ends_with(|c: char| !c.is_whitespace()))
 }
 
 fn parse_zone(text: &str) -> Result<TimeZone, String> {

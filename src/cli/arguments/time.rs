@@ -22,11 +22,13 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
         "now" => return Ok(now.timestamp()),
         "noon" => return parse_time("12:00", now),
         "midnight" => return parse_time("00:00", now),
-        // As in journalctl (systemd.time(7), "Parsing Timestamps").
-        "today" => return Ok(now.start_of_day()?.timestamp()),
-        "yesterday" => return Ok(now.yesterday()?.start_of_day()?.timestamp()),
-        "tomorrow" => return Ok(now.tomorrow()?.start_of_day()?.timestamp()),
         _ => {}
+    }
+    // As in journalctl (systemd.time(7), "Parsing Timestamps").
+    if let Some(days) = days_from_today(text) {
+        let zone = text.split_whitespace().nth(1).map(parse_zone).transpose()?;
+        let now = zone.map_or_else(|| now.clone(), |zone| now.with_time_zone(zone));
+        return Ok(now.checked_add(days.days())?.start_of_day()?.timestamp());
     }
     if let Some(epoch) = epoch(text) {
         return epoch;
@@ -52,6 +54,16 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
         return last_one(now.with().time(time).build()?, now, 1.day());
     }
     in_words(text, now)
+}
+
+/// The day that `today`, `yesterday` or `tomorrow` names, if at most `UTC` follows it.
+pub(super) fn days_from_today(text: &str) -> Option<i32> {
+    match text.trim().to_ascii_lowercase().trim_end_matches(" utc") {
+        "yesterday" => Some(-1),
+        "today" => Some(0),
+        "tomorrow" => Some(1),
+        _ => None,
+    }
 }
 
 /// `2pm`, `2:30 PM`.
@@ -248,6 +260,9 @@ mod tests {
             ("midnight", "2026-11-19T23:00:00Z"),
             ("today", "2026-11-19T23:00:00Z"),
             ("Yesterday", "2026-11-18T23:00:00Z"),
+            ("today UTC", "2026-11-20T00:00:00Z"),
+            ("last monday", "2026-11-15T23:00:00Z"),
+            ("18 Nov 2026", "2026-11-17T23:00:00Z"),
             ("tomorrow", "2026-11-20T23:00:00Z"),
             ("yesterday 14:00", "2026-11-19T13:00:00Z"),
             ("today 09:15", "2026-11-20T08:15:00Z"),

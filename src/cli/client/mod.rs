@@ -28,7 +28,7 @@ const ADDRESS_BYTES_MAX: usize = 65_534;
 
 /// A released server refuses these parameters by their name, and is asked again without them.
 const OPTIONAL_PARAMETERS: [&str; 5] =
-    ["allow_partial", "approximate", "suggest", "targets", "within"];
+    ["allow_partial", "approximate", "rows", "targets", "within"];
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
@@ -167,13 +167,9 @@ impl Client {
                 Err(error) => error,
                 answer => return answer,
             };
-            let message = format!("{error:#}");
-            let is_refused = |(name, _): &(&str, String)| {
-                OPTIONAL_PARAMETERS.contains(name)
-                    && message.contains(&format!("unknown field `{name}`"))
-            };
-            let Some(refused) = parameters.iter().position(is_refused) else { return Err(error) };
-            parameters.remove(refused);
+            if !remove_refused(parameters, &error) {
+                return Err(error);
+            }
         }
     }
 
@@ -414,10 +410,15 @@ impl Client {
         let mut pages = Vec::new();
         let mut whole: Option<Journey> = None;
         let mut cursor: Option<String> = None;
+        let mut options = options.to_vec();
         loop {
-            let mut parameters = options.to_vec();
-            parameters.extend(cursor.take().map(|cursor| ("cursor", cursor)));
-            let page = self.get::<Box<RawValue>>(&path, &parameters).or_else(|error| {
+            let mut parameters = options.clone();
+            parameters.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
+            let page = self.get::<Box<RawValue>>(&path, &parameters);
+            if page.as_ref().is_err_and(|error| remove_refused(&mut options, error)) {
+                continue;
+            }
+            let page = page.or_else(|error| {
                 let NotSearched { reasons, .. } = error.downcast()?;
                 let state = CompletenessState::Partial;
                 searched.merge(Completeness { state, reasons, ..Completeness::default() });
@@ -446,6 +447,20 @@ impl Client {
             }
         }
     }
+}
+
+/// Removes the optional parameter that a released server has refused. Returns whether there is one.
+pub(crate) fn remove_refused(parameters: &mut Parameters, error: &anyhow::Error) -> bool {
+    let message = format!("{error:#}");
+    let is_refused = |(name, _): &(&str, String)| {
+        OPTIONAL_PARAMETERS.contains(name) && message.contains(&format!("unknown field `{name}`"))
+    };
+    parameters.iter().position(is_refused).map(|refused| parameters.remove(refused)).is_some()
+}
+
+/// The parameter that asks for the row of each record, if rows are needed.
+pub(crate) fn rows_parameter(needs_rows: bool) -> Option<(&'static str, String)> {
+    needs_rows.then(|| ("rows", true.to_string()))
 }
 
 /// `text` as one segment of a path.

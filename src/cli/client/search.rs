@@ -31,7 +31,8 @@ impl Search {
         needle_query::Query::parse(&self.query).is_ok_and(|query| query.sorts())
     }
 
-    fn parameters(&self) -> Parameters {
+    /// The query and the time range as parameters of the API.
+    pub(crate) fn parameters(&self) -> Parameters {
         let mut parameters = vec![("q", self.query.clone())];
         parameters.extend(self.range.parameters());
         parameters
@@ -50,7 +51,6 @@ pub(crate) struct Pages<'a> {
     /// Where a further search can begin, if a timeout has ended this one.
     pub(crate) timeout_cursor: Option<String>,
     started: bool,
-    suggests: bool,
     page_records: usize,
     /// For sorted records: how many are wanted on their only page.
     sorted_records: Option<usize>,
@@ -74,7 +74,6 @@ impl Client {
             resumes: false,
             timeout_cursor: None,
             started: false,
-            suggests: false,
             page_records: expected.map_or(PAGE_RECORDS, |expected| expected.clamp(1, PAGE_RECORDS)),
             sorted_records: search
                 .is_sorted()
@@ -91,9 +90,10 @@ impl Client {
 }
 
 impl Pages<'_> {
-    /// Lets the server suggest another query in the notes, if nothing matches.
-    pub(crate) fn with_suggestion(self) -> Self {
-        Pages { suggests: true, ..self }
+    /// Asks for the row of each record, if rows are needed.
+    pub(crate) fn with_rows(mut self, needs_rows: bool) -> Self {
+        self.parameters.extend(super::rows_parameter(needs_rows));
+        self
     }
 
     /// Whether there are more records than those read so far.
@@ -122,8 +122,6 @@ impl Pages<'_> {
         let mut parameters = self.parameters.clone();
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-        parameters
-            .extend((self.suggests && !self.started).then(|| ("suggest", "quick".to_owned())));
         let mut page: SearchPage =
             self.client.ask_any_version("/api/v1/search", &mut parameters)?;
         // A server may allow only small pages, so a large one is requested only if it is needed.

@@ -66,7 +66,7 @@ impl FieldCheck {
 }
 
 /// The name with the fewest changed letters, if it is similar enough.
-pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let changes =
         |known: &str| strsim::damerau_levenshtein(&name.to_lowercase(), &known.to_lowercase());
     let (changed, nearest) = known.map(|known| (changes(known), known)).min()?;
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn a_name_that_no_record_has_is_reported_with_a_similar_one() {
-        let names = ["time", "lvl", "foo", "user.id"].map(str::to_owned);
+        let names = ["time", "levl", "foo", "user.id"].map(str::to_owned);
         let mut check = FieldCheck::new(&names);
         assert_eq!(check.notes(), Vec::<String>::new(), "nothing was printed");
         for json in [
@@ -91,7 +91,7 @@ mod tests {
         assert_eq!(
             check.notes(),
             [
-                "--fields: no printed record has `lvl`; did you mean `level`?",
+                "--fields: no printed record has `levl`; did you mean `level`?",
                 "--fields: no printed record has `foo`",
             ]
         );

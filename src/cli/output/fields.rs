@@ -3,7 +3,9 @@
 use anyhow::Context;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use needle_storage::model::conventions::ENVIRONMENT;
+use needle_storage::model::conventions::without_query;
+use needle_storage::model::{self, labels::Derived};
+use needle_storage::predicate::{Facet, Field, IdKind, stated_duration};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
@@ -79,35 +81,91 @@ pub(crate) fn chosen(
 ) -> anyhow::Result<Vec<(String, Option<Value>)>> {
     let record: Map<String, Value> =
         serde_json::from_str(raw.get()).context("a record of the answer cannot be read")?;
-    Ok(names.iter().map(|name| (name.clone(), field(&record, name).cloned())).collect())
+    Ok(names.iter().map(|name| (name.clone(), field(&record, name))).collect())
 }
 
-/// A field by the query language's rules: `attr.k` and `resource.k` are explicit; an alias or a
-/// field of the record comes before its attributes, these before its resource.
-fn field<'a>(record: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
-    let inner = |map: &str, key: &str| record.get(map).and_then(|map| map.get(key));
-    if let Some(key) = name.strip_prefix("attr.") {
-        return inner("attributes", key);
-    }
-    if let Some(key) = name.strip_prefix("resource.") {
-        return inner("resource", key);
-    }
-    let alias = match name {
-        "ts" | "time" => "timestamp",
-        "level" => "severity",
-        "message" | "msg" => "body",
-        "duration" => "duration_ns",
-        "service.name" => "service",
-        name => name,
+/// The value of a name: a member of the record's JSON or an attribute with exactly that name, or
+/// else the first of the places that the query language gives the name.
+fn field(record: &Map<String, Value>, name: &str) -> Option<Value> {
+    let written = || {
+        let of_record = record.get(name);
+        of_record
+            .or_else(|| entry(record, "attributes", name))
+            .or_else(|| entry(record, "resource", name))
     };
-    if name == "needle.line" {
-        let line = record.get("app_line").or_else(|| inner("attributes", "log.record.original"));
-        return line.or_else(|| record.get("body")).or_else(|| record.get("name"));
+    // `path` is read without its query, as a `| fields` reads it.
+    let places = match needle_query::facet(name) {
+        Ok(Facet::First(places)) => places,
+        _ => needle_query::places(name).unwrap_or_default(),
+    };
+    let placed = || places.iter().find_map(|place| value_at(record, place));
+    let value = match places.first() {
+        // An attribute `level` or `msg` is what was left of the line after these fields were read.
+        Some(Field::Time | Field::Severity | Field::Body | Field::Message | Field::AppLine) => {
+            record.get(name).cloned().or_else(placed)
+        }
+        _ if name == "duration" => record.get("duration_ns").cloned(),
+        _ if name == "ts" => record.get("timestamp").cloned(),
+        _ if name == "request_id" => placed(),
+        _ => None,
+    };
+    value.or_else(|| written().cloned()).or_else(placed)
+}
+
+fn entry<'r>(record: &'r Map<String, Value>, map: &str, key: &str) -> Option<&'r Value> {
+    record.get(map)?.get(key)
+}
+
+/// The value in one place of a record.
+fn value_at(record: &Map<String, Value>, place: &Field) -> Option<Value> {
+    let own = |key: &str| record.get(key).cloned();
+    let first = |maps: &[&str], keys: &[String]| {
+        let in_map = |map: &&str| keys.iter().find_map(|key| member(record.get(*map)?, key));
+        maps.iter().find_map(in_map).cloned()
+    };
+    match place {
+        Field::Time => own("timestamp"),
+        Field::Service => own("service"),
+        Field::Severity | Field::SeverityText => own("severity"),
+        Field::Body | Field::Message => own("body"),
+        Field::AppLine => own("app_line"),
+        Field::Name => own("name"),
+        Field::Derived(Derived::Label) => own("label").or_else(|| own("name")),
+        Field::Derived(Derived::Target) => own("target"),
+        Field::Status => own("status"),
+        Field::StatusMessage => own("status_message"),
+        Field::SpanKind => own("span_kind"),
+        Field::EventName => own("event_name"),
+        Field::Signal => own("kind"),
+        Field::Duration => own("duration_ns").or_else(|| {
+            let attributes = model::Value::from_json(&record.get("attributes")?.to_string());
+            let Ok(model::Value::Map(attributes)) = attributes else { return None };
+            stated_duration(&attributes).map(Value::from)
+        }),
+        Field::Attribute(keys) => first(&["attributes"], keys),
+        Field::Resource(keys) => first(&["resource"], keys),
+        Field::Any(keys) | Field::Anywhere(keys) => first(&["attributes", "resource"], keys),
+        Field::Id(kind, _) => {
+            let request = || record.get("request_ids")?.get(0).cloned();
+            match kind {
+                IdKind::Any => own("trace_id").or_else(request),
+                IdKind::Trace => own("trace_id"),
+                IdKind::Span => own("span_id"),
+                IdKind::Request => request(),
+            }
+        }
+        Field::Path(field) => Some(without_query(value_at(record, field)?.as_str()?).into()),
+        Field::OfPlainLog(_) | Field::Within(..) | Field::LineForm => None,
+        Field::Derived(Derived::StatementPattern) => None,
     }
-    if name == "request_id" {
-        return record.get("request_ids").and_then(|ids| ids.get(0));
+}
+
+/// The value under a key of an object. A dotted key may lead into the value of a shorter one, and a
+/// list stands for its first item that has it.
+fn member<'v>(value: &'v Value, key: &str) -> Option<&'v Value> {
+    if let Value::Array(items) = value {
+        return items.iter().find_map(|item| member(item, key));
     }
-    let of_key = |key: &str| inner("attributes", key).or_else(|| inner("resource", key));
-    let of_env = || ENVIRONMENT.keys().filter(|_| name == "env").find_map(of_key);
-    record.get(alias).or_else(of_env).or_else(|| of_key(name))
+    let nested = |(at, _)| member(value.get(&key[..at])?, &key[at + 1..]);
+    value.get(key).or_else(|| key.match_indices('.').find_map(nested))
 }

@@ -1,27 +1,23 @@
 //! Formats records for people.
 //!
-//! A record is one line: time, level, service, text, ids, attributes. Further lines of its text,
-//! for example of a stack trace, follow indented.
+//! A record is one line: time, level, service, message, and the [pairs](super::pairs) of its row.
+//! Further lines of its message, for example of a stack trace, follow indented.
 
-use anstyle::{AnsiColor, Color, Style};
+use anstyle::{AnsiColor, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_api::{MarkedText, PairKind, Row, RowPair};
 use needle_storage::model::Severity;
-use needle_storage::model::{CONTINUES_KEY, MESSAGE_KEY, STACK_TRACE_KEY};
-use regex::Regex;
-use serde_json::Value;
+use needle_storage::model::conventions::STACK_TRACE;
 
-use super::super::response_reader::{Record, plain};
+use super::super::response_reader::Record;
+use super::pairs::{self, Room, excerpt, painted};
 use crate::cli::arguments::time::human_duration;
-use crate::terminal::{TextStyler, fit, visible, width, wrapped_after};
+use crate::terminal::{self, TextStyler, visible, width, wrapped_after};
 
 /// Marks a match among its context.
 pub(crate) const HIT: Style = AnsiColor::Red.on_default().bold();
 const DIM: Style = Style::new().dimmed();
-/// Searched words within a text, as pagers and editors mark them.
-const HIGHLIGHT: Style = Style::new()
-    .fg_color(Some(Color::Ansi(AnsiColor::Black)))
-    .bg_color(Some(Color::Ansi(AnsiColor::Yellow)));
 
 /// Names are aligned up to this width. A longer one moves the rest of its line.
 const SERVICE_COLUMNS_MAX: usize = 24;
@@ -31,17 +27,11 @@ const RECORD_INDENTATION: &str = "    ";
 pub(crate) const INDENTATION_MAX: usize = 12;
 /// Lines of one text on a terminal without `--full`.
 const TEXT_LINES_MAX: usize = 40;
-/// Attributes get at least this width; if the line has less left, they have a line of their own.
-const ATTRIBUTE_COLUMNS_MIN: usize = 30;
 
 /// How records are shown.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordFormatter {
     pub(crate) paint: TextStyler,
-    /// Searched text to highlight.
-    pub(crate) highlight: Option<Regex>,
-    /// The attributes that the steps of the query set. They come first, so that they are not cut.
-    pub(crate) set_names: Vec<String>,
     /// Width of the terminal, to which attributes are cut. `None` prints everything.
     pub(crate) columns: Option<usize>,
 }
@@ -79,40 +69,65 @@ impl RecordFormatter {
         taken: usize,
         with_ids: bool,
     ) -> Vec<String> {
-        let mut text = text(record);
+        let row = record.row();
+        let mut text = text(record, &row);
         if !with_ids && self.columns.is_some() {
             text = without_known_ids(text, record);
         }
+        let marks = Vec::from_iter(row.message.marks().flat_map(str::lines).map(visible_with_tabs));
+        let highlighted = |line: &String| painted(&marked(line, &marks), Style::new(), self.paint);
         let mut texts = text.lines().map(|line| visible_with_tabs(line.trim_end_matches('\r')));
-        let first = texts.next().unwrap_or_default();
-        let level = level(record, self.paint);
+
         let indentation =
             if with_ids { RECORD_INDENTATION.len() } else { taken.min(INDENTATION_MAX) };
         let before = taken + LEVEL_COLUMNS + 1;
-        let first = self.wrapped(&first, before, indentation);
-        let mut lines: Vec<String> = first.iter().map(|line| self.highlighted(line)).collect();
-        lines[0].insert_str(0, &format!("{level} {service}"));
-        let details = details(record, with_ids, &self.set_names);
+        let first = self.wrapped(&texts.next().unwrap_or_default(), before, indentation);
+        let mut lines = Vec::from_iter(first.iter().map(highlighted));
+        lines[0].insert_str(0, &format!("{} {service}", level(record, self.paint)));
+
+        // The pairs follow the first line of the message. A journey names its ids only once.
         let last = lines.len() - 1;
         let used = if last == 0 { before } else { indentation } + width(&first[last]) + 2;
-        let left = self.columns.map_or(usize::MAX, |columns| columns.saturating_sub(used));
-        if !details.is_empty() && (left >= ATTRIBUTE_COLUMNS_MIN || width(&details) <= left) {
+        let room = self.columns.map_or(Room::UNLIMITED, |columns| Room {
+            first: columns.saturating_sub(used),
+            further: columns.saturating_sub(indentation),
+        });
+        let shown = row.pairs.iter().filter(|pair| with_ids || pair.kind != PairKind::Id);
+        let (stacks, shown): (Vec<_>, Vec<_>) =
+            shown.partition(|pair| self.columns.is_none() && is_stack_trace(pair));
+        let mut pairs = pairs::lines(&shown, room, self.paint).into_iter();
+        if let Some(behind) = pairs.next().filter(|behind| !behind.is_empty()) {
             lines[last].push_str("  ");
-            lines[last].push_str(&self.paint.on(DIM, &fit(&details, left, false)));
-        } else if !details.is_empty() {
-            let columns = self.columns.unwrap_or_default().saturating_sub(indentation);
-            lines.push(self.paint.on(DIM, &fit(&details, columns, false)));
+            lines[last].push_str(&behind);
         }
-        let shown = self.columns.map_or(usize::MAX, |_| TEXT_LINES_MAX - (lines.len() - last));
-        for line in texts.by_ref().take(shown) {
-            let parts = self.wrapped(&line, indentation, indentation);
-            lines.extend(parts.iter().map(|part| self.highlighted(part)));
+        lines.extend(pairs);
+
+        // A terminal gets the start of a long message, and the first line with each mark.
+        let lines_max = self.columns.map_or(usize::MAX, |_| TEXT_LINES_MAX);
+        let mut unseen = Vec::from_iter(marks.iter().filter(|it| !first.join(" ").contains(*it)));
+        let mut hidden = 0;
+        for (number, line) in (1..).zip(texts) {
+            let known = unseen.len();
+            unseen.retain(|mark| !line.contains(*mark));
+            if number >= lines_max && unseen.len() == known {
+                hidden += 1;
+                continue;
+            }
+            lines.extend(self.omitted(std::mem::take(&mut hidden)));
+            lines.extend(self.wrapped(&line, indentation, indentation).iter().map(highlighted));
         }
-        let hidden = texts.count();
-        if hidden > 0 {
-            lines.push(self.paint.on(DIM, &format!("… {hidden} more lines (--full shows them)")));
+        lines.extend(self.omitted(hidden));
+
+        // Where nothing is cut, a stack trace in a field has its lines too.
+        for stack in stacks {
+            let text = format!("{}={}", stack.key, stack.value.text());
+            lines.extend(text.lines().map(|line| self.dimmed(&visible_with_tabs(line))));
         }
         lines
+    }
+
+    fn omitted(&self, lines: usize) -> Option<String> {
+        (lines > 0).then(|| self.dimmed(&format!("… {lines} more lines (--full shows them)")))
     }
 
     /// A line that begins after `before` columns, broken at words where a terminal would break it.
@@ -130,13 +145,47 @@ impl RecordFormatter {
     pub(crate) fn dimmed(&self, text: &str) -> String {
         self.paint.on(DIM, text)
     }
+}
 
-    /// The text with the searched words in colour.
-    pub(crate) fn highlighted(&self, text: &str) -> String {
-        let Some(searched) = &self.highlight else { return text.to_owned() };
-        let found = |found: &regex::Captures<'_>| self.paint.on(HIGHLIGHT, &found[0]);
-        searched.replace_all(text, found).into_owned()
+/// Whether a pair is a stack trace of several lines.
+pub(super) fn is_stack_trace(pair: &RowPair) -> bool {
+    STACK_TRACE.has(&pair.key) && pair.value.0.iter().any(|part| part.contains('\n'))
+}
+
+/// One line that shows why a record matches, for a note.
+pub(crate) fn example_line(record: &Record) -> String {
+    /// `note: ` and the words before the example.
+    const LEAD_COLUMNS: usize = 22;
+    let row = record.row();
+    let service = visible(&record.service);
+    let columns = terminal::columns().saturating_sub(LEAD_COLUMNS + width(&service));
+
+    // The message gives way to the pair, if that is the reason.
+    let reason =
+        row.pairs.first().filter(|it| matches!(it.kind, PairKind::Match | PairKind::Error));
+    let reason = reason.filter(|_| row.message.marks().next().is_none());
+    let pair = reason.map(|pair| pairs::written(pair, columns * 2 / 3).text()).unwrap_or_default();
+    let message = MarkedText(row.message.0.iter().map(|part| visible_with_tabs(part)).collect());
+    let message = excerpt(message, columns.saturating_sub(width(&pair) + 2)).text();
+    format!("  for example in {service}: {message}  {pair}").trim_end().to_owned()
+}
+
+/// A line of a message, in which the texts are marked that the server has marked in the whole.
+fn marked(line: &str, marks: &[String]) -> MarkedText {
+    /// Each mark is searched in each line, so their number is limited.
+    const MARKS_MAX: usize = 16;
+    let mut marks = Vec::from_iter(marks.iter().filter(|mark| !mark.is_empty()).take(MARKS_MAX));
+    let mut parts = Vec::new();
+    let mut rest = line;
+    loop {
+        marks.retain(|mark| rest.contains(mark.as_str()));
+        let places = marks.iter().filter_map(|mark| Some((rest.find(mark.as_str())?, mark.len())));
+        let Some((start, length)) = places.min() else { break };
+        parts.extend([&rest[..start], &rest[start..start + length]].map(str::to_owned));
+        rest = &rest[start + length..];
     }
+    parts.push(rest.to_owned());
+    MarkedText(parts)
 }
 
 /// The width to which a service is padded, after `service` was printed.
@@ -215,15 +264,14 @@ pub(crate) fn paint_service(service: &str, shown: &str, paint: TextStyler) -> St
 }
 
 /// The message of a log, or name, duration and status of a span.
-fn text(record: &Record) -> String {
-    let text = record.message();
+fn text(record: &Record, row: &Row) -> String {
+    let text = row.message.text();
     if !record.is_span() {
-        return text.trim_end_matches(['\n', '\r']).to_owned();
+        return text;
     }
     let mut words = vec![text.replace(['\n', '\r'], " ")];
     words.extend(record.duration_ns.map(human_duration));
     words.extend(record.status.iter().filter(|status| *status != "unset").cloned());
-    words.extend(record.status_message.clone());
     words.join(" ")
 }
 
@@ -249,60 +297,6 @@ fn without_known_ids(text: String, record: &Record) -> String {
 /// A line made safe for a terminal. Tabs are blanks, because stack traces are indented with them.
 fn visible_with_tabs(line: &str) -> String {
     visible(&line.replace('\t', "    ")).into_owned()
-}
-
-/// Request ids, then attributes, then the trace id: what comes last is cut first.
-fn details(record: &Record, with_ids: bool, set_names: &[String]) -> String {
-    let is_id = |value: &Value| match value {
-        Value::String(text) => {
-            record.request_ids.contains(text) || record.trace_id.as_ref() == Some(text)
-        }
-        // A header is an array of its values.
-        Value::Array(values) => {
-            values.len() == 1
-                && values[0]
-                    .as_str()
-                    .is_some_and(|text| record.request_ids.iter().any(|id| id == text))
-        }
-        _ => false,
-    };
-    // The server has copied these from the text of this record, or of the one that it continues.
-    let is_repeated = |key: &str| match key {
-        STACK_TRACE_KEY | "error.type" => record.attributes.contains_key(CONTINUES_KEY),
-        _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY),
-    };
-    let (set, stored): (Vec<_>, Vec<_>) =
-        record.attributes.iter().partition(|(key, _)| set_names.contains(key));
-    let set = set.into_iter().map(|(key, value)| (key.as_str(), plain(value)));
-    let attributes = stored
-        .into_iter()
-        // The original line says the same as the text, and the path is the same in every line.
-        .filter(|(key, _)| !matches!(key.as_str(), "log.record.original" | "log.file.path"))
-        .filter(|(key, _)| !is_repeated(key))
-        .filter(|(_, value)| !is_id(value))
-        .map(|(key, value)| (key.as_str(), plain(value)));
-    // An id in the text is not repeated.
-    let text = record.message();
-    let is_new = |id: &&String| with_ids && !text.contains(id.as_str());
-    let requests = record.request_ids.iter().filter(is_new).map(|id| ("request_id", id.clone()));
-    let trace = record.trace_id.iter().filter(is_new).map(|id| ("trace_id", id.clone()));
-    let pairs: Vec<String> = set
-        .chain(requests)
-        .chain(attributes)
-        .chain(trace)
-        .map(|(key, value)| format!("{}={}", visible(key), quoted(&value)))
-        .collect();
-    pairs.join(" ")
-}
-
-/// A value that stays one word.
-fn quoted(value: &str) -> String {
-    let value = visible(value);
-    if value.is_empty() || value.contains([' ', '"']) {
-        format!("{value:?}").replace("\\\\", "\\")
-    } else {
-        value.into_owned()
-    }
 }
 
 #[cfg(test)]
@@ -343,16 +337,13 @@ mod tests {
     }
 
     #[test]
-    fn attributes_are_cut_to_the_terminal_and_ids_stay() {
+    fn attributes_are_cut_to_the_terminal() {
         let mut record = record("info", 9, "accepted");
-        record.request_ids = vec!["req-1".to_owned()];
         record.attributes.insert("long".to_owned(), "x".repeat(500).into());
         let formatter = RecordFormatter { columns: Some(80), ..RecordFormatter::default() };
         let line = formatter.record(&record, &TimeZone::UTC, 6, 0);
         assert_eq!(width(&line), 80, "{line}");
-        assert!(line.starts_with(
-            "2018-06-27 06:43:27.264Z INFO  nova   accepted  request_id=req-1 long=x"
-        ));
+        assert!(line.starts_with("2018-06-27 06:43:27.264Z INFO  nova   accepted  long=x"));
         let whole = RecordFormatter::default().record(&record, &TimeZone::UTC, 6, 0);
         assert!(whole.ends_with(&"x".repeat(500)), "{whole}");
     }
@@ -372,16 +363,15 @@ mod tests {
     }
 
     #[test]
-    fn searched_words_are_highlighted() {
-        let formatter = RecordFormatter {
-            paint: TextStyler::colored(),
-            highlight: Some(Regex::new("(?i)declined").unwrap()),
-            ..RecordFormatter::default()
-        };
-        let line = &formatter.lines(&record("info", 9, "card DECLINED today"), "", 0, false)[0];
-        assert!(
-            line.ends_with(&format!("card {HIGHLIGHT}DECLINED{HIGHLIGHT:#} today")),
-            "{line:?}"
-        );
+    fn a_match_is_highlighted_also_at_the_end_of_a_long_stack_trace() {
+        let before = format!("failed\n{}card ", "at pay()\n".repeat(60));
+        let message = MarkedText(vec![before, "DECLINED".to_owned(), " today\nend".to_owned()]);
+        let record = Record { row: Some(Row { message, pairs: Vec::new() }), ..Record::default() };
+        let formatter = RecordFormatter { paint: TextStyler::colored(), columns: Some(100) };
+        let lines = formatter.lines(&record, "", 0, false);
+        let style = pairs::HIGHLIGHT;
+        assert_eq!(lines.len(), TEXT_LINES_MAX + 3);
+        assert!(lines[TEXT_LINES_MAX].contains("21 more lines"), "{lines:?}");
+        assert_eq!(lines[TEXT_LINES_MAX + 1], format!("card {style}DECLINED{style:#} today"));
     }
 }

@@ -5,14 +5,15 @@ pub(crate) mod details;
 mod field_check;
 mod fields;
 pub(crate) mod folder_report;
-mod highlight;
 mod human;
 mod logfmt;
+mod pairs;
 pub(crate) mod rows;
 pub(crate) mod table;
 
 use jiff::tz::TimeZone;
 use needle_api::Completeness;
+use needle_query::RowMaker;
 use serde_json::value::RawValue;
 
 use super::arguments::{Format, OutputArguments};
@@ -21,11 +22,11 @@ use crate::exit::ExitStatus;
 use crate::terminal;
 use crate::terminal::{Output, TextStyler, continued, visible, visible_json, visible_lines};
 
-use field_check::FieldCheck;
-
 pub(crate) use csv::{header as csv_header, line as csv_line, row as csv_row};
-pub(crate) use field_check::nearest;
-pub(crate) use human::{HIT, INDENTATION_MAX, RecordFormatter, clock, level_style, paint_service};
+pub(crate) use field_check::FieldCheck;
+pub(crate) use human::{
+    HIT, INDENTATION_MAX, RecordFormatter, clock, example_line, level_style, paint_service,
+};
 pub(crate) use logfmt::join as logfmt_pairs;
 
 /// A record as JSON on one line, with all fields or the chosen ones.
@@ -51,6 +52,8 @@ const MARK_COLUMNS: usize = 2;
 pub(crate) struct Printer {
     /// Where to.
     pub(crate) output: Output,
+    /// Marks the query in the lines of a pipe. A server marks it in the rows of its records.
+    pub(crate) marks: RowMaker,
     format: Format,
     fields: Vec<String>,
     zone: TimeZone,
@@ -59,6 +62,8 @@ pub(crate) struct Printer {
     service_columns: usize,
     quiet: bool,
     header_printed: bool,
+    /// Whether a row has had no room for a stack trace.
+    has_cut_stack: bool,
     field_check: FieldCheck,
 }
 
@@ -73,22 +78,11 @@ impl Printer {
         Ok(Printer::to(arguments.paged_stdout()?, arguments))
     }
 
-    /// Highlights the words that `query` searches for, and the fields that its steps set.
-    pub(crate) fn highlight(&mut self, query: &str) {
-        self.formatter.highlight = highlight::searched_text(query);
-        let query = needle_query::Query::parse(query).unwrap_or_default();
-        self.formatter.set_names = query.written_names().into_iter().map(str::to_owned).collect();
-    }
-
     /// To somewhere else.
     pub(crate) fn to(output: Output, arguments: &OutputArguments) -> Printer {
         Printer {
-            formatter: RecordFormatter {
-                paint: output.paint,
-                highlight: None,
-                set_names: Vec::new(),
-                columns: arguments.columns(&output),
-            },
+            formatter: RecordFormatter { paint: output.paint, columns: arguments.columns(&output) },
+            marks: RowMaker::default(),
             service_columns: 0,
             output,
             format: arguments.format(),
@@ -96,6 +90,7 @@ impl Printer {
             zone: arguments.timezone.clone(),
             quiet: arguments.quiet,
             header_printed: false,
+            has_cut_stack: false,
             field_check: FieldCheck::new(&arguments.fields),
         }
     }
@@ -110,6 +105,11 @@ impl Printer {
         self.is_human() && self.fields.is_empty()
     }
 
+    /// Whether it prints the rows of records, which the server adds only on request.
+    pub(crate) fn needs_rows(&self) -> bool {
+        self.prints_lines() && !self.quiet
+    }
+
     /// The zone in which times are shown.
     pub(crate) fn zone(&self) -> &TimeZone {
         &self.zone
@@ -118,6 +118,11 @@ impl Printer {
     /// How records are shown to people.
     pub(crate) fn formatter(&self) -> &RecordFormatter {
         &self.formatter
+    }
+
+    /// A line of a pipe, with the searched words in colour.
+    pub(crate) fn highlighted(&self, line: &str) -> String {
+        pairs::painted(&self.marks.marked(line), anstyle::Style::new(), self.paint())
     }
 
     /// Colours.
@@ -159,6 +164,8 @@ impl Printer {
             Format::Json => unreachable!("printed above"),
             Format::Human if self.fields.is_empty() => {
                 self.service_columns = human::wider(self.service_columns, &record.service);
+                self.has_cut_stack |= self.formatter.columns.is_some()
+                    && record.row().pairs.iter().any(human::is_stack_trace);
                 let marks = if mark == LineKind::None { 0 } else { MARK_COLUMNS };
                 let text = self.formatter.record(&record, &self.zone, self.service_columns, marks);
                 format!("{}{text}", self.mark(mark))
@@ -208,7 +215,10 @@ impl Printer {
     /// Writes out what was printed, and reports names in `--fields` that no record has.
     pub(crate) fn finish(mut self, arguments: &OutputArguments) -> anyhow::Result<()> {
         self.flush()?;
-        let notes = self.field_check.notes();
+        let mut notes = self.field_check.notes();
+        if self.has_cut_stack {
+            notes.push("some records have a stack trace: --full shows it".to_owned());
+        }
         drop(self.output);
         notes.iter().for_each(|note| arguments.note(note));
         Ok(())

@@ -34,9 +34,9 @@ fn printed(flags: &[&str]) -> String {
 #[test]
 fn human() {
     insta::assert_snapshot!(printed(&[]), @r#"
-    2026-11-20 14:03:12.994+01 ERROR payments card declined  request_id=7F3A9C1E code=51 note="two words" trace_id=4bf92f3577b34da6a3ce929d0e0e4736
+    2026-11-20 14:03:12.994+01 ERROR payments card declined  code=51 note="two words" request_id=7F3A9C1E trace_id=4bf92f3577b34da6a3ce929d0e0e4736
         at \x1b[31mcharge\x1b[0m()
-    2026-11-20 14:03:11.200+01 SPAN  gateway  POST /checkout 1.84s error 502, "bad gateway"  http.response.status_code=502
+    2026-11-20 14:03:11.200+01 SPAN  gateway  POST /checkout 1.84s error  error="502, \"bad gateway\"" http.response.status_code=502
     2026-11-20 14:03:11.000+01 -     audit    {"nested":[1,"two"]}
     "#);
 }

@@ -3,7 +3,10 @@
 pub(crate) mod export;
 pub(crate) mod fields;
 pub(crate) mod grep;
+mod posix_regex;
+mod selecting;
 pub(crate) mod sql;
+pub(crate) mod suggestions;
 pub(crate) mod tail;
 mod typed_query;
 

@@ -18,7 +18,7 @@ use super::arguments::{Format, OutputArguments, ServerArguments};
 use super::client::Client;
 use super::output::{LineKind, Printer, shown, verdict};
 use super::response_reader::{Journey, Received};
-use super::search::grep::journeys::{Columns, entries, entry_line};
+use super::search::grep::journeys::{Columns, add_events, entries, entry_line};
 use crate::exit::ExitStatus;
 use crate::terminal;
 use file::TraceFormat;
@@ -130,7 +130,10 @@ pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
     if let [a, b] = command.diff.as_slice() {
         return print_diff(command, &client, &options, [a, b]);
     }
-    let FoundJourney { id, journey, pages } = match find(command, &client, &options, &command.id)? {
+    let rows = super::client::rows_parameter(command.output().format() == Format::Human);
+    let with_rows = Vec::from_iter(options.iter().cloned().chain(rows));
+    let FoundJourney { id, journey, pages } = match find(command, &client, &with_rows, &command.id)?
+    {
         Ok(found) => found,
         Err(status) => return Ok(status),
     };
@@ -361,7 +364,8 @@ fn append(nodes: &mut Vec<Value>, more: &mut Vec<Value>) {
 fn print_flat(printer: &mut Printer, journey: &Journey) -> anyhow::Result<()> {
     let words = terminal::visible(&journey.completeness.words()).into_owned();
     printer.aside(&words)?;
-    let entries = entries(journey)?;
+    let mut entries = entries(journey)?;
+    add_events(&mut entries);
     let wide = Columns::of(&entries, journey.start);
     for entry in &entries {
         let line = entry_line(printer, entry, journey.start, LineKind::Context, wide);

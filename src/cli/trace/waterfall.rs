@@ -370,14 +370,13 @@ impl<'a> Waterfall<'a> {
         line.trim_end().to_owned()
     }
 
-    /// Adds the log records of a node. Returns whether one of them is assigned by inference.
+    /// Adds the logs and events of a node. Returns whether one of them is assigned by inference.
     fn add_log_lines(&self, row: &Row<'_>, lines: &mut Vec<String>) -> anyhow::Result<bool> {
         let mut has_inferred = false;
         let mut hidden = 0;
         let formatter = self.formatter();
         let taken = width(&row.below) + 15;
-        for (index, raw) in row.node.logs.iter().enumerate() {
-            let record: Record = serde_json::from_str(raw.get())?;
+        for (index, record) in logs_and_events(row.node)?.into_iter().enumerate() {
             let wanted = match self.look.logs {
                 Logs::All if self.look.is_shortened && index >= LOGS_MAX => {
                     hidden += u64::from(!record.is_error());
@@ -415,9 +414,7 @@ impl<'a> Waterfall<'a> {
 
     fn formatter(&self) -> RecordFormatter {
         RecordFormatter {
-            set_names: Vec::new(),
             paint: self.paint,
-            highlight: None,
             columns: self.look.is_shortened.then_some(self.look.columns),
         }
     }
@@ -569,6 +566,19 @@ impl Label {
             paint.on(DIM, &self.duration)
         )
     }
+}
+
+/// The logs of a node and the events of its span, in time order.
+fn logs_and_events(node: &Node) -> anyhow::Result<Vec<Record>> {
+    let mut records = Vec::new();
+    for raw in &node.logs {
+        records.push(serde_json::from_str::<Record>(raw.get())?);
+    }
+    if let Some(span) = &node.span {
+        records.extend(serde_json::from_str::<Record>(span.get())?.event_logs());
+    }
+    records.sort_by_key(|record| record.timestamp);
+    Ok(records)
 }
 
 #[cfg(test)]

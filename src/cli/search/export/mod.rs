@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::cli::arguments::{SelectionArguments, ServerArguments, TimeArguments};
 use crate::cli::client::{Client, Pages, Search};
-use crate::cli::output::{csv_header, csv_line, json_line, plural, shown, verdict};
+use crate::cli::output::{FieldCheck, csv_header, csv_line, json_line, plural, shown, verdict};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal::{Color, Output, note, visible_lines};
 use columns::ParquetRecords;
@@ -111,6 +111,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
         progress: progress(command),
         interrupted: watch_ctrl_c()?,
         records: 0,
+        field_check: FieldCheck::new(&command.fields),
     };
     let outcome = export.write_pages(&mut pages);
     export.progress.finish_and_clear();
@@ -147,7 +148,8 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     }
     if !command.quiet {
         note(&format!("exported {records}"));
-        pages.notes.iter().for_each(|text| note(&shown(text)));
+        let notes = pages.notes.iter().cloned().chain(export.field_check.notes());
+        notes.for_each(|text| note(&shown(&text)));
     }
     Ok(verdict(export.records > 0, &pages.completeness, command.allow_partial))
 }
@@ -158,6 +160,7 @@ struct Export {
     progress: ProgressBar,
     interrupted: Arc<AtomicBool>,
     records: u64,
+    field_check: FieldCheck,
 }
 
 impl Export {
@@ -177,6 +180,7 @@ impl Export {
             }
             let bytes = self.writer.page(&page)?;
             self.write(&bytes)?;
+            page.iter().try_for_each(|raw| self.field_check.add(raw))?;
             self.records += page.len() as u64;
             self.progress.set_position(self.records);
         }

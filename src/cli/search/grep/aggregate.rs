@@ -5,8 +5,9 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use needle_query::Query;
 
-use super::{GrepCommand, hints, range};
-use crate::cli::client::{Client, Parameters};
+use super::{GrepCommand, notes, range};
+use crate::cli::arguments::Format;
+use crate::cli::client::{Client, Parameters, Search};
 use crate::cli::output::table::Table;
 use crate::exit::ExitStatus;
 
@@ -17,10 +18,17 @@ pub(super) fn run(
     query: &Query,
 ) -> anyhow::Result<ExitStatus> {
     refuse_flags_of_records(command)?;
-    let parameters = [range(command)?.parameters(), parameters(command, query)].concat();
+    let range = range(command)?;
+    let parameters = [range.parameters(), parameters(command, query)].concat();
     let status =
         print(command, query, client.ask_allowing_part("/api/v1/aggregate", &parameters)?)?;
-    hints::print_searched_time(command);
+    if matches!(status, ExitStatus::Found | ExitStatus::Nothing) {
+        // A table of counts has a row also without matches, so the server finds out which is true.
+        let has_matches = command.output.format() != Format::Human && status == ExitStatus::Found;
+        let search = Search { query: query.text().to_owned(), range, newest_first: false };
+        let printed = notes::Printed { has_matches, notes: &[], names_time: false };
+        notes::print(command, client, &search, &printed);
+    }
     Ok(status)
 }
 
@@ -65,7 +73,7 @@ pub(super) fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<(
     match flags.iter().find(|(_, given)| *given) {
         Some((flag, _)) => {
             bail!(
-                "{flag} does not work with a pipe that makes a table: use a step such as `| limit 10` instead"
+                "{flag} does not work with a pipe that makes a table: leave it out, or use a step such as `| limit 10`"
             )
         }
         None => Ok(()),

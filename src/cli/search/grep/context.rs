@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{Hits, PrintSummary};
-use crate::cli::client::Client;
+use crate::cli::client::{Client, rows_parameter};
 use crate::cli::output::{LineKind, Printer};
 use crate::cli::response_reader::Record;
 
@@ -21,6 +21,8 @@ pub(crate) struct Extent {
     pub(crate) after: usize,
     /// A condition that they fulfil.
     pub(crate) within: Option<String>,
+    /// Whether they are printed as rows.
+    pub(crate) needs_rows: bool,
 }
 
 /// An answer of `GET /api/v1/context`, with its records as they came.
@@ -99,6 +101,7 @@ fn window(
         ];
         parameters.extend(source.as_ref().map(|source| ("same", source.same.clone())));
         parameters.extend(extent.within.clone().map(|within| ("within", within)));
+        parameters.extend(rows_parameter(extent.needs_rows));
         let around: Around = client.ask_any_version("/api/v1/context", &mut parameters)?;
         completeness.include(around.completeness);
         source = source.take().or(around.sources.into_iter().next());

@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 
 use super::{Hits, PrintSummary};
 use crate::cli::arguments::time::human_duration;
-use crate::cli::client::{Client, Search};
+use crate::cli::client::{Client, Search, rows_parameter};
 use crate::cli::output::{
     INDENTATION_MAX, LineKind, Printer, clock, commas, paint_service, plural, shown,
 };
@@ -40,13 +40,14 @@ pub(crate) fn print(
     let marked: BTreeSet<String> = by_key.keys().cloned().collect();
     let mut printed: BTreeSet<String> = BTreeSet::new();
     let mut completeness = hits.completeness.clone();
+    let options = Vec::from_iter(rows_parameter(printer.is_human()));
     let (mut journeys, mut without) = (0_u64, 0_u64);
     for (raw, record) in &hits.records {
         if printed.contains(&record.key()) {
             continue;
         }
         let journey = match record.journey_id() {
-            Some(id) => client.journey(id, &[], &mut completeness)?,
+            Some(id) => client.journey(id, &options, &mut completeness)?,
             None => None,
         };
         let Some((journey, _)) = journey else {
@@ -65,6 +66,9 @@ pub(crate) fn print(
         }
         printed.extend(entries.iter().map(|entry| entry.record.key()));
         completeness.merge(journey.completeness.clone());
+        if printer.is_human() {
+            add_events(&mut entries);
+        }
         print_journey(
             printer,
             &journey,
@@ -115,6 +119,10 @@ pub(crate) fn entries(journey: &Journey) -> anyhow::Result<Vec<JourneyRecord>> {
         for raw in node.span.iter().chain(&node.logs) {
             let mut record: Record = serde_json::from_str(raw.get())?;
             record.timestamp = node.shown(record.timestamp);
+            record
+                .events
+                .iter_mut()
+                .for_each(|event| event.timestamp = node.shown(event.timestamp));
             let inferred = journey
                 .services
                 .iter()
@@ -125,6 +133,18 @@ pub(crate) fn entries(journey: &Journey) -> anyhow::Result<Vec<JourneyRecord>> {
     // A span comes before the logs of the same moment: it was there when they were written.
     entries.sort_by_key(|entry| (entry.record.timestamp, !entry.record.is_span()));
     Ok(entries)
+}
+
+/// Adds a row for each event of a span. The formats for scripts have them within the span.
+pub(crate) fn add_events(entries: &mut Vec<JourneyRecord>) {
+    let events = entries.iter().flat_map(|span| span.record.event_logs());
+    let events = Vec::from_iter(events.map(|record| JourneyRecord {
+        raw: RawValue::NULL.to_owned(),
+        record,
+        inferred: false,
+    }));
+    entries.extend(events);
+    entries.sort_by_key(|entry| (entry.record.timestamp, !entry.record.is_span()));
 }
 
 fn print_journey(

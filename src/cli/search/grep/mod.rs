@@ -2,9 +2,8 @@
 
 mod aggregate;
 mod context;
-mod hints;
 pub(crate) mod journeys;
-mod query;
+mod notes;
 mod stdin;
 
 use std::collections::BTreeSet;
@@ -15,14 +14,16 @@ use jiff::ToSpan;
 use needle_api::Completeness;
 use serde_json::value::RawValue;
 
+use self::notes::Printed;
+use super::selecting::SelectingArguments;
 use super::tail;
 use crate::cli::analysis::patterns;
 use crate::cli::arguments::{
-    OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
+    OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
 };
 use crate::cli::client::{Client, Search};
-use crate::cli::output::{LineKind, Printer, commas, shown, verdict};
-use crate::cli::response_reader::{Record, oldest_first};
+use crate::cli::output::{LineKind, Printer, commas, verdict};
+use crate::cli::response_reader::{QueryDescription, Record, oldest_first};
 use crate::exit::ExitStatus;
 use crate::terminal;
 
@@ -34,7 +35,8 @@ const LIMIT_DEFAULT: usize = 200;
 #[command(after_long_help = "Examples:
   needle grep --level error --since 2h
   needle grep --service payments 'card declined' --last 2h -R
-  needle grep -e 'conn(ection)? refused' -C 3
+  needle grep -E 'conn(ection)? refused' -C 3
+  needle grep -F 'items[0].price'
   needle grep req-7f3a9c1e --json | jq .body
   needle grep 'level>=warn | count() by service every 1m' --since 1h --chart
   needle grep \"| parse 'took <ms> ms' | where ms>500 | sort -ms\"
@@ -45,19 +47,8 @@ Quote queries with > or |, because the shell reads these characters.
 Exit codes: 0 found, 1 nothing found, 2 error or a partial answer without --allow-partial,
 3 timed out.")]
 pub(crate) struct GrepCommand {
-    /// Query: words, "phrases", service:web, level>=warn, duration>500ms, id:X.
-    query: Vec<String>,
     #[command(flatten)]
-    selection: SelectionArguments,
-    /// Regular expression on bodies and span names; repeat it for alternatives.
-    #[arg(short = 'e', long = "regexp", value_name = "REGEX")]
-    expressions: Vec<String>,
-    /// Ignore case in -e; words always ignore it.
-    #[arg(short, long)]
-    ignore_case: bool,
-    /// Print records that do not match.
-    #[arg(short = 'v', long)]
-    invert_match: bool,
+    selecting: SelectingArguments,
     /// Print only the number of matches.
     #[arg(short, long, conflicts_with_all = ["ids", "request"])]
     count: bool,
@@ -120,16 +111,25 @@ impl GrepCommand {
 
 /// Runs the command.
 pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
+    notes::print_idle_flags(&command);
     if command.stdin {
         return stdin::run(&command);
     }
-    let query = query::whole(&command)?;
+    let query = command.selecting.whole(Some(&command.server), command.output.quiet)?;
     if command.follow {
         return tail::follow(query, command.limit, command.time, command.output, &command.server);
     }
     let client = Client::new(&command.server)?;
-    command.asks_for_id = command.time.is_empty() && query::asks_for_id(&client, &query);
+    command.asks_for_id = command.time.is_empty() && asks_for_id(&client, &query);
     search(&command, &client, &query)
+}
+
+/// Whether a query asks for an id. The server's id index knows ids of any form. A released server
+/// has no route for this, and if the server fails, the search reports it.
+fn asks_for_id(client: &Client, query: &str) -> bool {
+    let described = || client.get::<QueryDescription>("/api/v1/query", &[("q", query.to_owned())]);
+    !needle_query::certain_ids(query).is_empty()
+        || described().ok().flatten().is_some_and(|described| !described.ids.is_empty())
 }
 
 fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Result<ExitStatus> {
@@ -159,10 +159,9 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
         });
     }
     let mut printer = Printer::paged(&command.output)?;
-    printer.highlight(&search.query);
     let (before, after) = command.context();
     let outcome = if command.request {
-        let hits = hits(client, &search, limit)?;
+        let hits = hits(client, &printer, &search, limit)?;
         journeys::print(
             client,
             &mut printer,
@@ -173,8 +172,9 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
     } else if command.ids {
         print_ids(client, &mut printer, &search, limit)?
     } else if before + after > 0 {
-        let hits = hits(client, &search, limit)?;
-        let extent = context::Extent { before, after, within: query::searched_services(command) };
+        let hits = hits(client, &printer, &search, limit)?;
+        let within = command.selecting.searched_services();
+        let extent = context::Extent { before, after, within, needs_rows: printer.needs_rows() };
         context::print(client, &mut printer, hits, &extent)?
     } else {
         print_matches(client, &mut printer, &search, limit)?
@@ -240,13 +240,15 @@ fn finish(
             "showing {shown} of {total}{hour}, the newest: --limit 0 shows all, {further}"
         ));
     }
-    let is_empty = printed.matches == 0 && !printed.completeness.is_partial();
-    let notes = &printed.notes;
-    notes.iter().for_each(|note| command.output.note(&shown(note)));
-    if printed.cut_off {
-        hints::print_unread_input(command);
-    } else if printed.completeness.covered.is_none() {
-        hints::print(command, client, search, is_empty, notes);
+    command.output.notes(&printed.notes);
+
+    // A partial answer may lack what another search would find.
+    if printed.completeness.is_partial() {
+        notes::print_unread_input(command);
+    } else {
+        let has_matches = printed.matches > 0;
+        let printed = Printed { has_matches, notes: &printed.notes, names_time: printed.cut_off };
+        notes::print(command, client, search, &printed);
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
 }
@@ -268,22 +270,21 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
         printer.output.line(&count.count.to_string())?;
     }
     printer.flush()?;
-    count.notes.iter().for_each(|note| command.output.note(&shown(note)));
-    hints::print(
-        command,
-        client,
-        search,
-        count.count == 0 && !count.completeness.is_partial(),
-        &count.notes,
-    );
+    command.output.notes(&count.notes);
+    if !count.completeness.is_partial() {
+        let printed =
+            Printed { has_matches: count.count > 0, notes: &count.notes, names_time: false };
+        notes::print(command, client, search, &printed);
+    }
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))
 }
 
 /// The newest matches within the limit, oldest first. Without a limit, all, read oldest first.
 /// After `sort`, the first matches in its order.
-fn hits(client: &Client, search: &Search, limit: usize) -> anyhow::Result<Hits> {
+fn hits(client: &Client, printer: &Printer, search: &Search, limit: usize) -> anyhow::Result<Hits> {
     let search = Search { newest_first: limit > 0, ..search.clone() };
-    let mut pages = client.search(&search, (limit > 0).then_some(limit)).with_suggestion();
+    let mut pages =
+        client.search(&search, (limit > 0).then_some(limit)).with_rows(printer.needs_rows());
     let mut records = Vec::new();
     while limit == 0 || records.len() < limit {
         let Some(raw) = pages.next().transpose()? else { break };
@@ -308,7 +309,7 @@ fn print_matches(
     limit: usize,
 ) -> anyhow::Result<PrintSummary> {
     if limit > 0 {
-        let hits = hits(client, search, limit)?;
+        let hits = hits(client, printer, search, limit)?;
         printer.align(hits.records.iter().map(|(raw, _)| &**raw));
         for (raw, _) in &hits.records {
             printer.record(raw, LineKind::None)?;
@@ -321,7 +322,7 @@ fn print_matches(
         });
     }
     // Without a limit, records are printed page by page.
-    let mut pages = client.search(search, None).with_suggestion();
+    let mut pages = client.search(search, None).with_rows(printer.needs_rows());
     let mut matches = 0;
     while let Some(page) = pages.next_page()? {
         printer.align(page.iter().map(AsRef::as_ref));
@@ -336,33 +337,40 @@ fn print_matches(
     })
 }
 
+/// Prints the ids of the newest matches within the limit, oldest first. Without a limit or after
+/// `sort`, each id is printed as it comes.
 fn print_ids(
     client: &Client,
     printer: &mut Printer,
     search: &Search,
     limit: usize,
 ) -> anyhow::Result<PrintSummary> {
-    let mut pages = client.search(search, None).with_suggestion();
+    let newest_first = limit > 0 && !search.is_sorted();
+    let mut pages = client.search(&Search { newest_first, ..search.clone() }, None);
     let mut seen = BTreeSet::new();
-    let (mut matches, mut without) = (0, 0);
+    let mut newest = Vec::new();
+    let mut matches = 0;
+    let mut without = 0;
     while limit == 0 || seen.len() < limit {
         let Some(raw) = pages.next().transpose()? else { break };
         matches += 1;
         let record: Record = serde_json::from_str(raw.get())?;
         match record.journey_id() {
-            Some(id) if seen.insert(id.to_owned()) => {
-                printer.output.line(&terminal::visible(id))?;
-            }
-            Some(_) => {}
+            Some(id) if !seen.insert(id.to_owned()) => {}
+            Some(id) if newest_first => newest.push(id.to_owned()),
+            Some(id) => printer.output.line(&terminal::visible(id))?,
             None => without += 1,
         }
     }
+    newest.iter().rev().try_for_each(|id| printer.output.line(&terminal::visible(id)))?;
+
     let mut notes = std::mem::take(&mut pages.notes);
     if without > 0 {
         notes.push(format!("{without} of {matches} matches have no id"));
     }
     if pages.has_more() {
-        notes.push(format!("showing the first {limit} ids: --limit 0 shows all"));
+        let which = if newest_first { "newest" } else { "first" };
+        notes.push(format!("showing the {which} {limit} ids: --limit 0 shows all"));
     }
     Ok(PrintSummary {
         matches: seen.len(),

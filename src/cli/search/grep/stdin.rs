@@ -13,9 +13,10 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use needle_query::RowMaker;
 use needle_storage::model::CanonicalId;
 
-use super::{GrepCommand, hints, query};
+use super::{GrepCommand, notes};
 use crate::cli::arguments::parse_query;
 use crate::cli::output::{LineKind, Printer};
 use crate::cli::send::{self, Pace, Reader};
@@ -35,8 +36,8 @@ const PACE: Pace = Pace {
 
 /// Runs the search.
 pub(crate) fn run(command: &GrepCommand) -> anyhow::Result<ExitStatus> {
-    hints::before_reading_stdin(command)?;
-    let written = query::whole(command)?;
+    notes::before_reading_stdin(command)?;
+    let written = command.selecting.whole(None, command.output.quiet)?;
     let parsed = parse_query(&written)?;
     if parsed.makes_table() || parsed.asks_for_patterns() {
         return summary::run(command, &parsed);
@@ -55,7 +56,7 @@ fn search(
     input: Reader,
     printer: &mut Printer,
 ) -> anyhow::Result<bool> {
-    printer.highlight(query);
+    printer.marks = RowMaker::of(&parse_query(query)?);
     let reader = RecordReader::new(command, query, printer.prints_lines())?;
     if command.request {
         return requests::print(command, reader, input, printer);
@@ -124,7 +125,7 @@ impl PipedRecord {
             let line = line.trim_end_matches('\r');
             let is_highlighted = mark != LineKind::Context;
             let safe = if printer.output.terminal { visible_lines(line) } else { line.to_owned() };
-            let text = if is_highlighted { printer.formatter().highlighted(&safe) } else { safe };
+            let text = if is_highlighted { printer.highlighted(&safe) } else { safe };
             let line = match index {
                 0 if self.fields.is_empty() => format!("{first}{text}"),
                 0 => {

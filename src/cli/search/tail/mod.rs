@@ -11,10 +11,10 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use crate::cli::arguments::{
-    OutputArguments, SelectionArguments, ServerArguments, TimeArguments, TimeRange,
-};
-use crate::cli::client::{Client, Search};
+use super::selecting::SelectingArguments;
+use super::suggestions::print_looser;
+use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
+use crate::cli::client::{Client, Search, remove_refused, rows_parameter};
 use crate::cli::output::{LineKind, Printer, commas};
 use crate::cli::response_reader::{Record, oldest_first};
 use crate::exit::{ExitStatus, TimedOut};
@@ -26,16 +26,16 @@ use sse::{Event, EventStream};
 #[command(after_long_help = "Examples:
   needle tail --service payments --level warn
   needle tail 'duration>500ms' --since 10m
+  needle tail -v -F /healthz
+  needle tail -q -n 0 --timeout 1m 'server started'
 
 Reconnects and continues where it stopped; records that could not be shown are counted on stderr.
-Stops with Ctrl-C or after --timeout.")]
+Stops with Ctrl-C, after --timeout, or with -q at the first match.")]
 pub(crate) struct TailCommand {
-    /// Query that selects the records [default: all].
-    query: Vec<String>,
     #[command(flatten)]
-    selection: SelectionArguments,
+    selecting: SelectingArguments,
     /// Start with the last N matching records [default: 10, all with --since].
-    #[arg(short = 'n', long, alias = "tail", value_name = "N")]
+    #[arg(short = 'n', long, short_alias = 'm', aliases = ["tail", "limit"], value_name = "N")]
     lines: Option<usize>,
     /// Has no effect: tail always follows.
     #[arg(short, long, hide = true)]
@@ -63,8 +63,7 @@ const RECONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// Runs the command.
 pub(crate) fn run(command: TailCommand) -> anyhow::Result<ExitStatus> {
-    let query =
-        command.selection.query(&command.query, Some(&command.server), command.output.quiet)?;
+    let query = command.selecting.whole(Some(&command.server), command.output.quiet)?;
     let time = TimeArguments { since: command.since, ..TimeArguments::default() };
     follow(query, command.lines, time, command.output, &command.server)
 }
@@ -90,8 +89,18 @@ pub(crate) fn follow(
         printed: HashSet::new(),
         cursor: None,
         seen: 0,
+        ends_at_match: output.quiet,
     };
-    tail.printer.highlight(&tail.query);
+
+    // A looser query is looked for among the last hour's records, while new ones are printed.
+    if tail.printer.is_human() && !tail.query.trim().is_empty() {
+        let range = TimeArguments::default().range_or_last_hour(&now)?;
+        let search = Search { query: tail.query.clone(), range, newest_first: false };
+        let client = tail.client.clone();
+        let output = output.clone();
+        std::thread::spawn(move || print_looser(&client, &search, &output));
+    }
+
     let outcome = tail.follow();
     tail.printer.finish(&output)?;
     match outcome {
@@ -115,10 +124,13 @@ struct Tail {
     /// Position after the last event; none before the first.
     cursor: Option<String>,
     seen: u64,
+    /// With `-q`, the exit code is the whole result.
+    ends_at_match: bool,
 }
 
 impl Tail {
-    /// Follows until the timeout or until the server refuses; reconnects if the connection breaks.
+    /// Follows until the timeout, a match with `-q`, or a refusal. Reconnects if the connection
+    /// breaks.
     fn follow(&mut self) -> anyhow::Result<()> {
         let mut pause = RECONNECT_MIN;
         let mut connected = false;
@@ -131,7 +143,10 @@ impl Tail {
                     if std::mem::replace(&mut connected, true) && pause > RECONNECT_MIN {
                         terminal::note("connected again");
                     }
-                    self.print(&mut events)?
+                    match self.print(&mut events)? {
+                        Some(broken) => broken,
+                        None => return Ok(()),
+                    }
                 }
                 // If the first connection fails, the address or the query is wrong: a retry would
                 // not help.
@@ -161,9 +176,10 @@ impl Tail {
     /// Prints the records since the time that `--since` names.
     fn print_history(&mut self) -> anyhow::Result<()> {
         let Some((range, limit)) = self.history.take() else { return Ok(()) };
+        let limit = if self.ends_at_match { Some(1) } else { limit };
         let search = Search { query: self.query.clone(), range, newest_first: limit.is_some() };
         let mut records = Vec::new();
-        let mut pages = self.client.search(&search, limit);
+        let mut pages = self.client.search(&search, limit).with_rows(self.printer.needs_rows());
         for raw in pages.by_ref().take(limit.unwrap_or(usize::MAX)) {
             let raw = raw?;
             let record: Record = serde_json::from_str(raw.get())?;
@@ -194,32 +210,40 @@ impl Tail {
             Some(cursor) => headers.push(("last-event-id", cursor.clone())),
             None => parameters.push(("backfill", self.backfill.to_string())),
         }
-        let response =
-            self.client.open("/api/v1/tail", &parameters, &headers, Some(SILENCE_MAX))?;
-        let status = response.status();
-        if status.is_success() {
-            return Ok(EventStream::new(Box::new(
-                response.into_body().into_with_config().limit(u64::MAX).reader(),
-            )));
+        parameters.extend(rows_parameter(self.printer.needs_rows()));
+        loop {
+            let response =
+                self.client.open("/api/v1/tail", &parameters, &headers, Some(SILENCE_MAX))?;
+            let status = response.status();
+            if status.is_success() {
+                let body = response.into_body().into_with_config().limit(u64::MAX);
+                return Ok(EventStream::new(Box::new(body.reader())));
+            }
+            let (_, error) = self.client.refusal(response);
+            if !remove_refused(&mut parameters, &error) {
+                return Err(if status.is_client_error() { error.context(Refused) } else { error });
+            }
         }
-        let (_, error) = self.client.refusal(response);
-        Err(if status.is_client_error() { error.context(Refused) } else { error })
     }
 
-    /// Prints events until the connection ends; says why it ended.
-    fn print(&mut self, events: &mut EventStream<Box<dyn io::Read>>) -> anyhow::Result<String> {
-        loop {
+    /// Prints events until the connection ends, and says why it ended; none if the tail is done.
+    fn print(
+        &mut self,
+        events: &mut EventStream<Box<dyn io::Read>>,
+    ) -> anyhow::Result<Option<String>> {
+        while !(self.ends_at_match && self.seen > 0) {
             // Records that arrived together are flushed together.
             if !events.has_buffered() {
                 self.printer.flush()?;
             }
             match events.next() {
                 Ok(Some(event)) => self.event(event)?,
-                Ok(None) => return Ok("the server ended the connection".to_owned()),
+                Ok(None) => return Ok(Some("the server ended the connection".to_owned())),
                 Err(_) if self.client.is_overdue() => return Err(TimedOut.into()),
-                Err(error) => return Ok(format!("the connection broke ({error})")),
+                Err(error) => return Ok(Some(format!("the connection broke ({error})"))),
             }
         }
+        Ok(None)
     }
 
     fn event(&mut self, event: Event) -> anyhow::Result<()> {

@@ -24,7 +24,7 @@ const LOG: &str = "\
 
 fn try_grep(arguments: &[&str], input: Reader) -> anyhow::Result<(bool, String)> {
     let command = Arguments::parse_from([&["needle", "--stdin"], arguments].concat()).grep;
-    let written = query::whole(&command)?;
+    let written = command.selecting.whole(None, true)?;
     let (output, printed) = Output::memory();
     let mut printer = Printer::to(output, &command.output);
     let found = search(&command, &written, input, &mut printer)?;

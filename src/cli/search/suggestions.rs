@@ -1,0 +1,56 @@
+//! Asks the server what other searches find, and prints that below a result.
+
+use std::io::IsTerminal as _;
+
+use jiff::Timestamp;
+use needle_api::{Remark, RemarkKind, lenient};
+use serde::Deserialize;
+
+use crate::cli::arguments::OutputArguments;
+use crate::cli::client::{Client, Search};
+use crate::cli::output::{example_line, shown};
+use crate::cli::response_reader::Record;
+
+/// An answer of `GET /api/v1/suggestions`.
+#[derive(Deserialize)]
+struct Suggestions {
+    remarks: Vec<Suggestion>,
+}
+
+/// What another search has found.
+#[derive(Deserialize)]
+pub(super) struct Suggestion {
+    #[serde(flatten, deserialize_with = "lenient")]
+    pub(super) remark: Remark,
+    /// Only for records at another time.
+    pub(super) start: Option<Timestamp>,
+    pub(super) count: Option<u64>,
+    pub(super) example: Option<Record>,
+}
+
+/// The suggestions for a search; none if nobody would read them. A released server has no such
+/// route, and a result stands if this request fails.
+pub(super) fn of(client: &Client, search: &Search, output: &OutputArguments) -> Vec<Suggestion> {
+    if output.quiet || is_stderr_discarded() {
+        return Vec::new();
+    }
+    let answer = client.get::<Suggestions>("/api/v1/suggestions", &search.parameters());
+    answer.ok().flatten().map(|answer| answer.remarks).unwrap_or_default()
+}
+
+/// Prints a looser query that finds more in the time range of a search, if there is one.
+pub(crate) fn print_looser(client: &Client, search: &Search, output: &OutputArguments) {
+    let is_looser = |it: &Suggestion| it.remark.kind == RemarkKind::Looser && it.start.is_none();
+    for suggestion in of(client, search, output).into_iter().filter(is_looser) {
+        output.note(&shown(&suggestion.remark.text));
+        suggestion.example.iter().for_each(|example| output.note(&example_line(example)));
+    }
+}
+
+/// Whether stderr is a device that is no terminal, such as `/dev/null`.
+fn is_stderr_discarded() -> bool {
+    let stderr = std::io::stderr();
+    let is_device = rustix::fs::fstat(&stderr)
+        .is_ok_and(|stat| rustix::fs::FileType::from_raw_mode(stat.st_mode).is_char_device());
+    is_device && !stderr.is_terminal()
+}
