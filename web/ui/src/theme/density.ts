@@ -8,7 +8,7 @@ export type Density = "normal" | "compact";
 const STORAGE_KEY = "needle.density";
 const listeners = new Set<() => void>();
 
-let density: Density = stored(STORAGE_KEY) === "compact" ? "compact" : "normal";
+let density: Density = stored(STORAGE_KEY) === "normal" ? "normal" : "compact";
 document.documentElement.dataset["density"] = density;
 
 export function setDensity(next: Density): void {
