@@ -10,30 +10,17 @@ import {
   type SortingState,
 } from "@tanstack/react-table";
 import { defaultRangeExtractor, useVirtualizer } from "@tanstack/react-virtual";
-import { useEffect, useMemo, useRef, type ReactNode } from "react";
+import { useEffect, useLayoutEffect, useMemo, useRef, type ReactNode } from "react";
 import { useRowHeight } from "../theme/density";
+import { copyRows } from "./copyRows";
 import { usePlace } from "./place";
+import { TableHead, type Column, type Sorting } from "./TableHead";
+import { useColumnWidths } from "./useColumnWidths";
 import { useMedia, useNarrow } from "./useMedia";
 import { keysBeingRead, useHeldRows, useScrollAnchor } from "./useSteadyRows";
 import { useRowFocus } from "./useRowFocus";
 
-export interface Column<Row> {
-  id: string;
-  title: string;
-  cell: (row: Row) => ReactNode;
-  /** A track of the grid: `120px`, `minmax(0, 1fr)`. */
-  width: string;
-  numeric?: boolean;
-  /** With it the heading sorts; null stands last. */
-  sortBy?: (row: Row) => string | number | null;
-  /** Left out on screens narrower than 1,100 pixels. */
-  wideOnly?: boolean;
-}
-
-export interface Sorting {
-  id: string;
-  desc: boolean;
-}
+export type { Column, Sorting };
 
 interface DataTableProps<Row> {
   label: string;
@@ -46,6 +33,8 @@ interface DataTableProps<Row> {
   onSort?: (sorting: Sorting) => void;
   /** The rows come in their order. */
   sortedByServer?: boolean;
+  /** Whether the reader can change the widths of the columns before the last. */
+  resizable?: boolean;
   /** What a row shows when it is unfolded. */
   detail?: (row: Row) => ReactNode;
   /** Rows have no link of their own: a click unfolds them. */
@@ -67,8 +56,11 @@ const TOGGLE_WIDTH = "20px";
 
 export function DataTable<Row extends object>(props: DataTableProps<Row>) {
   const scroller = useRef<HTMLDivElement>(null);
+  // Another order is another list.
+  const placeKey = `${props.placeKey} ${JSON.stringify(props.sorting ?? null)}`;
   const { rows, rowKey, isHeld, release } = useHeldRows({
     ...props,
+    placeKey,
     needed: () => (props.detail ? keysBeingRead(scroller.current) : []),
   });
   const showLatest = () => {
@@ -87,6 +79,7 @@ export function DataTable<Row extends object>(props: DataTableProps<Row>) {
         {...(isHeld && { onEnd: () => {}, footer: null })}
         rows={rows}
         rowKey={rowKey}
+        placeKey={placeKey}
         scroller={scroller}
       />
     </>
@@ -123,7 +116,7 @@ function Table<Row extends object>(
   const sorted = table.getRowModel().rows;
   const { scroller } = props;
   const ids = sorted.map((row) => row.id);
-  const { place, change, toggle } = usePlace(placeKey);
+  const { place, change, toggle } = usePlace(label, placeKey);
   const rowHeight = useRowHeight();
   const virtual = useVirtualizer({
     count: sorted.length,
@@ -139,6 +132,9 @@ function Table<Row extends object>(
         .sort((a, b) => a - b),
   });
   const items = virtual.getVirtualItems();
+  // Only another list moves the view. Within one, the offset follows the view.
+  // oxlint-disable-next-line react/exhaustive-deps
+  useLayoutEffect(() => scroller.current?.scrollTo({ top: place.offset }), [placeKey]);
   useScrollAnchor(virtual, ids, placeKey);
   const last = virtual.range ? virtual.range.endIndex + OVERSCAN : -1;
   useEffect(() => {
@@ -155,9 +151,8 @@ function Table<Row extends object>(
     toggle: detail ? toggle : undefined,
   });
 
-  const tracks = [...(detail ? [TOGGLE_WIDTH] : []), ...columns.map((column) => column.width)].join(
-    " ",
-  );
+  const { trackOf, resize } = useColumnWidths(label);
+  const tracks = [...(detail ? [TOGGLE_WIDTH] : []), ...columns.map(trackOf)].join(" ");
   const showsNarrow = isNarrow && narrow !== undefined;
   return (
     // The controls of the rows have the focus, not the table.
@@ -171,8 +166,16 @@ function Table<Row extends object>(
       style={{ "--tracks": tracks } as React.CSSProperties}
       onScroll={(event) => change({ offset: event.currentTarget.scrollTop })}
       onKeyDown={onKeyDown}
+      onCopy={copyRows}
     >
-      <Head {...props} columns={columns} hidden={showsNarrow} toggles={detail !== undefined} />
+      <TableHead
+        columns={columns}
+        sorting={sorting}
+        onSort={props.onSort}
+        onResize={props.resizable && !showsNarrow ? resize : undefined}
+        hidden={showsNarrow}
+        toggles={detail !== undefined}
+      />
       <div role="rowgroup" className="relative" style={{ height: virtual.getTotalSize() }}>
         {items.map((item) => {
           const row = sorted[item.index];
@@ -258,57 +261,6 @@ function Toggle({ open, onToggle }: { open: boolean; onToggle: () => void }) {
           onToggle();
         }}
       />
-    </div>
-  );
-}
-
-interface HeadProps<Row> extends Pick<DataTableProps<Row>, "sorting" | "onSort"> {
-  columns: readonly Column<Row>[];
-  hidden: boolean;
-  toggles: boolean;
-}
-
-function Head<Row>({ columns, sorting, onSort, hidden, toggles }: HeadProps<Row>) {
-  return (
-    <div role="rowgroup" className={hidden ? "visually-hidden" : "table-head"}>
-      <div role="row" className="table-row-head" aria-rowindex={1}>
-        {toggles && (
-          <div role="columnheader">
-            <span className="visually-hidden">Unfold</span>
-          </div>
-        )}
-        {columns.map((column) => {
-          const isSorted = sorting?.id === column.id;
-          const order = !isSorted ? undefined : sorting.desc ? "descending" : "ascending";
-          return (
-            <div
-              key={column.id}
-              role="columnheader"
-              aria-sort={order}
-              className="table-cell"
-              data-numeric={column.numeric}
-            >
-              {column.sortBy && onSort ? (
-                <button
-                  type="button"
-                  className="table-sort"
-                  data-order={order}
-                  onClick={() =>
-                    onSort({
-                      id: column.id,
-                      desc: isSorted ? !sorting.desc : column.numeric === true,
-                    })
-                  }
-                >
-                  {column.title}
-                </button>
-              ) : (
-                column.title
-              )}
-            </div>
-          );
-        })}
-      </div>
     </div>
   );
 }

@@ -1,6 +1,8 @@
-// Where a list was left: how far it was scrolled, which rows were open. Back returns to it.
+// Where a list was left: how far it was scrolled, which rows were open. Back returns to it, and a
+// new list begins at its top.
 
 import { useCallback, useState } from "react";
+import { isReturning } from "./isReturning";
 
 export interface Place {
   offset: number;
@@ -20,10 +22,20 @@ function keep(key: string, place: Place): void {
   if (places.size > PLACES_MAX && oldest !== undefined) places.delete(oldest);
 }
 
-/** The place in a list that is known by `key`: its address, most often. */
-export function usePlace(key: string) {
-  const [state, setState] = useState({ key, place: places.get(key) ?? nowhere });
-  if (state.key !== key) setState({ key, place: places.get(key) ?? nowhere });
+/** The key of the list that each table has shown last. */
+const lastKeys = new Map<string, string>();
+
+/** A list is new if the table has shown another one since, unless the reader has gone back. */
+function enter(table: string, key: string): Place {
+  if (lastKeys.get(table) !== key && !isReturning()) places.delete(key);
+  lastKeys.set(table, key);
+  return places.get(key) ?? nowhere;
+}
+
+/** The place in a list of a table. The list is known by `key`: its address, most often. */
+export function usePlace(table: string, key: string) {
+  const [state, setState] = useState(() => ({ key, place: enter(table, key) }));
+  if (state.key !== key) setState({ key, place: enter(table, key) });
   const { place } = state;
   const change = useCallback(
     (next: Partial<Place>) => {

@@ -69,6 +69,7 @@ export function JourneysView({
         sorting={sort === "slowest" ? { id: "duration", desc: true } : { id: "start", desc: true }}
         onSort={({ id }) => onSort(id === "duration" ? "slowest" : "newest")}
         sortedByServer
+        resizable
         detail={(row) => <JourneyPeek id={row.id} />}
         narrow={(row) => <NarrowRow row={row} fields={fields} />}
         onEnd={() => loadNextPage(query)}

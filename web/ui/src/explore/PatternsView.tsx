@@ -9,8 +9,9 @@ import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { Spark } from "../design/Spark";
 import { levelOfText } from "../level";
+import { addCondition } from "../query/edit";
 import { Notes } from "../query/Notes";
-import { patternQuery } from "../query/pattern";
+import { patternExclusion, patternQuery } from "../query/pattern";
 import { QueryFailure } from "../query/QueryProblem";
 import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
@@ -166,12 +167,29 @@ function Words({ row, onShow }: { row: Pattern; onShow: (condition: string) => v
       {row.new && <span className="badge">New</span>}
       <button
         type="button"
-        className="row-link min-w-0 truncate text-left font-mono text-xs"
+        className="row-link h-6 min-w-0 truncate text-left font-mono text-xs"
         title={visibleText(row.pattern)}
         onClick={() => onShow(patternQuery(row.pattern))}
       >
         <DataLine text={row.pattern} />
       </button>
+      <Exclude pattern={row.pattern} />
     </span>
+  );
+}
+
+function Exclude({ pattern }: { pattern: string }) {
+  const { query, go } = useScope();
+  const exclusion = patternExclusion(pattern);
+  if (exclusion === "") return null;
+  return (
+    <button
+      type="button"
+      className="link relative z-1 ml-auto h-6 shrink-0 text-xs"
+      title="Hide the messages with these words"
+      onClick={() => go({ q: addCondition(query, exclusion) })}
+    >
+      Exclude
+    </button>
   );
 }

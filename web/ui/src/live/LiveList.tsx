@@ -4,6 +4,7 @@ import { useVirtualizer } from "@tanstack/react-virtual";
 import { Link } from "@tanstack/react-router";
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
 import type { Filter } from "../components/RecordFields";
+import { copyRows } from "../design/copyRows";
 import { Icon } from "../design/Icon";
 import { moveFocus } from "../design/moveFocus";
 import { useNarrow } from "../design/useMedia";
@@ -65,7 +66,7 @@ export function LiveList(props: LiveListProps) {
   };
   return (
     <div className="relative flex min-h-0 flex-1">
-      <div ref={scroller} className="live-list" {...handlers}>
+      <div ref={scroller} className="live-list" onCopy={copyRows} {...handlers}>
         {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-element-interactions */}
         <ol
           aria-label="Live records"

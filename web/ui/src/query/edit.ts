@@ -20,7 +20,7 @@ export function quote(value: string): string {
 }
 
 /** Undoes `literal`. */
-function unquote(text: string): string {
+export function unquote(text: string): string {
   return text.startsWith('"') ? text.slice(1, -1).replaceAll(/\\(["\\])/g, "$1") : text;
 }
 
@@ -105,8 +105,9 @@ export function requiredTerms(query: Query): QueryTerm[] {
 
 /** `field:a`, or `field:(a OR b)`. */
 export function anyOf(field: string, values: readonly string[]): string {
+  const name = fieldName(field);
   const literals = values.map(literal).join(" OR ");
-  return values.length === 1 ? `${field}:${literals}` : `${field}:(${literals})`;
+  return values.length === 1 ? `${name}:${literals}` : `${name}:(${literals})`;
 }
 
 /** The values that a query allows for a field, and the term that says so. */

@@ -3,6 +3,7 @@
 import { useLayoutEffect, useRef, useState, type ReactNode } from "react";
 import type { ContextAnswer, LogOrSpan } from "../api";
 import type { Filter } from "../components/Field";
+import { copyRows } from "../design/copyRows";
 import { moveFocus } from "../design/moveFocus";
 import { Failure } from "../design/Notice";
 import { useScope } from "../scope/ScopeProvider";
@@ -33,6 +34,7 @@ export function LinesAround({ around, middle, wrap, onFilter }: LinesAroundProps
       ref={scroller}
       className="relative min-h-0 flex-1 overflow-x-hidden overflow-y-auto [overflow-anchor:none]"
       aria-busy={around.isFetching}
+      onCopy={copyRows}
     >
       <End failure={around.isFetchPreviousPageError ? around.error : null}>
         {around.hasPreviousPage ? (

@@ -5,7 +5,7 @@ import { useMemo, type ReactNode } from "react";
 import type { LogOrSpan } from "../api";
 import type { Filter } from "../components/RecordFields";
 import { CompletenessNote, LevelWord, ServiceName } from "../components/Tags";
-import { DataTable, type Column } from "../design/DataTable";
+import { DataTable, type Column, type Sorting } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { loadNextPage, NextPage } from "../design/NextPage";
 import { EarlierResults } from "../query/EarlierResults";
@@ -15,21 +15,25 @@ import type { Query } from "../query/described";
 import { recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
+import { sortOf, withSort } from "../query/sort";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { fieldColumn, FieldPairs } from "./fieldColumn";
+import { columnId, fieldColumn, FieldPairs } from "./fieldColumn";
+import { fieldOf } from "./message";
 import { RecordDetail } from "./RecordDetail";
 import { Message } from "./RecordMessage";
 import { useRecords, type Found } from "./useRecords";
 
+type Order = "asc" | "desc";
+
 interface RecordsViewProps {
   query: Query;
-  order: "asc" | "desc";
+  order: Order;
   columns: readonly string[];
   wrap: boolean;
   placeKey: string;
-  onOrder: (order: "asc" | "desc") => void;
+  onOrder: (order: Order) => void;
   onFilter: Filter;
   /** A remark above the records. */
   children?: ReactNode;
@@ -47,7 +51,8 @@ export function RecordsView({
 }: RecordsViewProps) {
   const { zone } = useScope();
   const found = useRecords(query, order, columns);
-  const { words, sorted } = query;
+  const { words } = query;
+  const { sorting, onSort } = useSorting(query, columns, order, onOrder);
   const shown = useColumns(columns, query, wrap, found.records);
   if (found.error && found.records.length === 0)
     return <QueryFailure text={recordsPart(query)} error={found.error} retry={found.retry} />;
@@ -64,11 +69,10 @@ export function RecordsView({
         rows={found.records}
         rowKey={found.keyOf}
         placeKey={placeKey}
-        {...(!sorted && {
-          sorting: { id: "time", desc: order === "desc" },
-          onSort: () => onOrder(order === "desc" ? "asc" : "desc"),
-        })}
+        sorting={sorting}
+        onSort={onSort}
         sortedByServer
+        resizable
         unfoldsOnClick
         detail={(record) => (
           <RecordDetail record={record} words={words} zone={zone} onFilter={onFilter} />
@@ -88,6 +92,26 @@ export function RecordsView({
   );
 }
 
+/** Time is an order of the search itself. Any other field is a step of the query. */
+function useSorting(
+  query: Query,
+  fields: readonly string[],
+  order: Order,
+  onOrder: (order: Order) => void,
+) {
+  const { go } = useScope();
+  const sort = sortOf(query);
+  const byTime = query.sorted ? null : { id: "time", desc: order === "desc" };
+  const onSort = ({ id, desc }: Sorting) => {
+    const field = fields.find((name) => columnId(name) === id);
+    if (field !== undefined) go({ q: withSort(query, { field, desc }), view: "records" });
+    else if (sort) go({ q: withSort(query, null), view: "records", order: "" });
+    else if (query.sorted) go({ q: withSort(query, { field: "timestamp", desc: true }) });
+    else onOrder(desc ? "desc" : "asc");
+  };
+  return { sorting: sort ? { id: columnId(sort.field), desc: sort.desc } : byTime, onSort };
+}
+
 function endOf({ cut, records }: Found): string {
   const count = counted(records.length, "record");
   return cut ? `The first ${count} in this order` : `${count} · End of results`;
@@ -104,9 +128,13 @@ function useColumns(
   const allBad = records.length > 0 && records.every((record) => levelOf(record) === "error");
   const width = timeColumnWidth([records[0]?.timestamp, records.at(-1)?.timestamp], zone);
   return useMemo(() => {
-    const own = names.map(
-      (name) => BUILT_IN.find(({ id }) => id === name) ?? fieldColumn<LogOrSpan>(name),
-    );
+    const own = names.map((name): Column<LogOrSpan> => ({
+      ...fieldColumn(name),
+      ...BUILT_IN.get(name),
+      numeric:
+        records.some((record) => typeof record.fields?.[name] === "number") && !BUILT_IN.has(name),
+      sortBy: (record) => fieldOf(record, name),
+    }));
     const time: Column<LogOrSpan> = {
       id: "time",
       title: "Time",
@@ -117,28 +145,28 @@ function useColumns(
     const message: Column<LogOrSpan> = {
       id: "message",
       title: "Message",
-      width: "minmax(25%, 1fr)",
+      width: "minmax(40%, 1fr)",
       cell: (record) => <Message record={record} words={words} wrap={wrap} loud={!allBad} />,
     };
     return [time, ...own, message];
-  }, [names, words, wrap, zone, allBad, width]);
+  }, [names, records, words, wrap, zone, allBad, width]);
 }
 
 /** The fields that are drawn with their colours. */
-const BUILT_IN: readonly Column<LogOrSpan>[] = [
-  {
-    id: "service",
-    title: "Service",
-    width: "minmax(90px, 150px)",
-    cell: (record) => <ServiceName name={record.service} />,
-  },
-  {
-    id: "level",
-    title: "Level",
-    width: "64px",
-    cell: (record) => <LevelWord level={levelOf(record)} />,
-  },
-];
+const BUILT_IN = new Map<string, Omit<Column<LogOrSpan>, "id">>([
+  [
+    "service",
+    {
+      title: "Service",
+      width: "minmax(90px, 130px)",
+      cell: (record) => <ServiceName name={record.service} />,
+    },
+  ],
+  [
+    "level",
+    { title: "Level", width: "64px", cell: (record) => <LevelWord level={levelOf(record)} /> },
+  ],
+]);
 
 interface NarrowRecordProps {
   record: LogOrSpan;
@@ -159,10 +187,7 @@ function NarrowRecord({ record, words, columns }: NarrowRecordProps) {
       <div className="truncate text-sm">
         <Message record={record} words={words} />
       </div>
-      <FieldPairs
-        row={record}
-        names={columns.filter((name) => !BUILT_IN.some(({ id }) => id === name))}
-      />
+      <FieldPairs row={record} names={columns.filter((name) => !BUILT_IN.has(name))} />
     </div>
   );
 }

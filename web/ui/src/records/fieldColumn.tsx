@@ -11,9 +11,12 @@ type WithFields = Pick<LogOrSpan, "fields">;
 
 const TITLE_LENGTH_MAX = 500;
 
+/** No column of the list itself has such an id. */
+export const columnId = (field: string) => `field ${field}`;
+
 export function fieldColumn<Row extends WithFields>(name: string): Column<Row> {
   return {
-    id: `field ${name}`,
+    id: columnId(name),
     title: visibleText(name),
     width: "minmax(48px, 128px)",
     cell: (row) => {

@@ -19,6 +19,7 @@ export function TimeCell({ time, zone, exact = false, clockOnly = false }: TimeC
     <time
       dateTime={time}
       title={`${clock.date} ${clock.exact}`}
+      data-whole={`${clock.date} ${clock.time}`}
       className="whitespace-nowrap text-muted tabular-nums"
     >
       {!isToday && !clockOnly && (
