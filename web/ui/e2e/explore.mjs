@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { api, assertAccessible, assertFits, base, browser, onPage, poll } from "./browser.mjs";
+import { listStories } from "./explore-list.mjs";
 import { errorBudget, linkToGrafana } from "./explore-recipes.mjs";
 import { IDS, records } from "./explore-records.mjs";
 import { sendRecords } from "./kinds/otlp.mjs";
@@ -12,6 +13,7 @@ import { sendRecords } from "./kinds/otlp.mjs";
 const box = (page) => page.getByRole("textbox", { name: "Search or paste an ID" });
 const button = (within, name) => within.getByRole("button", { name, exact: true });
 const table = (page, name) => page.getByRole("table", { name });
+const field = (page, name) => page.getByRole("group", { name, exact: true });
 const tab = (page, name) => page.getByRole("tab", { name });
 const hasQuery = (page, q) => page.waitForURL((url) => url.searchParams.get("q") === q);
 const open = (page, q, more = {}, path = "explore") =>
@@ -61,9 +63,11 @@ async function linesWithoutIds(page) {
   await open(page, "service:cron");
   await table(page, "Records").getByText("job 399 ").waitFor();
   assert.equal(await tab(page, "Records 400").getAttribute("aria-selected"), "true");
-  await tab(page, "Requests 0").click();
+  await tab(page, "Requests").click();
+  await tab(page, "Requests 0").waitFor();
   await page.getByText("have no trace ID or request ID").waitFor();
-  await tab(page, "Patterns 1").click();
+  await tab(page, "Patterns").click();
+  await tab(page, "Patterns 1").waitFor();
   await table(page, "Patterns").getByText("40 × ERROR").waitFor();
   await tab(page, "Compare").click();
   await button(page, "Failures").click();
@@ -98,7 +102,7 @@ async function queryApplies(page) {
 
 async function facetsAndKeys(page) {
   await open(page, "", { view: "records" });
-  const service = page.getByRole("region", { name: "service" });
+  const service = field(page, "service");
   await button(service, "ids").click();
   await hasQuery(page, "service:ids");
   await button(service, "cron").click();
@@ -124,7 +128,7 @@ async function facetsAndKeys(page) {
 async function statusCodes(page) {
   await open(page, "service:shop");
   await table(page, "Journeys").getByRole("cell", { name: "500", exact: true }).first().waitFor();
-  const codes = page.getByRole("region", { name: "status code" });
+  const codes = field(page, "status code");
   await codes
     .getByRole("listitem")
     .filter({ hasText: /^50040$/ })
@@ -133,7 +137,7 @@ async function statusCodes(page) {
   await tab(page, "Records 40").click();
   await button(codes, "500").click();
   await hasQuery(page, "service:shop");
-  const failed = button(page.getByRole("region", { name: "span status" }), "error");
+  const failed = button(field(page, "span status"), "error");
   await failed.click();
   await tab(page, "Records 40").waitFor();
   await failed.click();
@@ -144,7 +148,7 @@ async function statusCodes(page) {
 async function sumOfAField(page) {
   const choose = async (menu, typed) => {
     await page.getByTitle(menu).click();
-    await page.getByRole("textbox", { name: "Find a field" }).fill(typed);
+    await page.getByRole("textbox", { name: "Find a field", exact: true }).fill(typed);
     await page.getByRole("dialog", { name: menu }).getByRole("button").waitFor();
     await assertAccessible(page, menu);
     await page.keyboard.press("Enter");
@@ -157,8 +161,8 @@ async function sumOfAField(page) {
   await hasQuery(page, "service:shop | sum(items) by tier");
   await page.getByRole("cell", { name: "80", exact: true }).first().waitFor();
   await open(page, "service:shop");
-  await choose("Add a field", "tier");
-  await button(page.getByRole("region", { name: "tier" }), "gold").waitFor();
+  await field(page, "tier").getByText("tier").click();
+  await button(field(page, "tier"), "gold").waitFor();
 }
 
 async function discardedMetrics(page) {
@@ -179,8 +183,8 @@ async function columns(page) {
   const requests = table(page, "Journeys");
   await requests.getByRole("link", { name: "payment 0 accepted" }).waitFor();
   await requests.getByRole("cell", { name: "production" }).first().waitFor();
-  await button(page, "Columns").click();
-  await page.getByRole("checkbox", { name: "user.id" }).click();
+  await field(page, "user.id").hover();
+  await button(page, "Add the column user.id").click();
   await requests.getByRole("cell", { name: "a&b 0" }).waitFor();
   assert.equal(new URL(page.url()).searchParams.get("rcols"), "status_code,env,user.id");
 
@@ -189,7 +193,7 @@ async function columns(page) {
   const link = page.getByRole("link", { name: "Open in CRM" });
   assert.equal(await link.getAttribute("href"), "https://crm.example/users/a%26b%200?service=ids");
   assert.equal(await link.getAttribute("rel"), "noopener noreferrer");
-  await button(page, "Add the column user.id").click();
+  await button(table(page, "Records"), "Add the column user.id").click();
   await page.getByRole("cell", { name: "a&b 1", exact: true }).waitFor();
   await assertAccessible(page, "an opened record");
 
@@ -246,13 +250,13 @@ async function linesAround(page) {
 
 async function serverAway(page, complaints) {
   await open(page, "service:cron");
-  await tab(page, "Patterns 1").waitFor();
+  await field(page, "level").getByText("360").waitFor();
   await table(page, "Records").getByText("job 399 ").waitFor();
   await page.route("**/api/**", (route) => route.abort());
   await type(page, "service:cron level:error");
   await page.getByText("These are the results of the previous search.").waitFor();
   await table(page, "Records").getByText("job 399 ").waitFor();
-  const facet = page.getByRole("region", { name: "level" });
+  const facet = field(page, "level");
   assert.doesNotMatch(await facet.innerText(), /\d/, "no count of the previous search");
   await page.unroute("**/api/**");
   await tab(page, "Records 40").and(page.locator(":not(:has-text('400'))")).waitFor();
@@ -299,6 +303,7 @@ try {
   await onPage("a further page that fails shows its error until the reader retries", failedPage);
   await onPage("the recipe for an error budget gives a number, a board and an alert", errorBudget);
   await onPage("the recipe for a link to Grafana has the service and the time", linkToGrafana);
+  await listStories();
 } finally {
   await browser.close();
 }

@@ -55,9 +55,10 @@ export interface JourneyParameters {
 }
 
 export function journey(p: JourneyParameters, signal?: AbortSignal): Promise<Journey> {
+  const { id, inferred, corrected, limit, cursor } = p;
   return get(
     "/api/v1/journey/{id}",
-    { id: p.id, inferred: p.inferred, corrected: p.corrected, limit: p.limit, cursor: p.cursor },
+    { id, inferred, corrected, limit, cursor, rows: true },
     signal,
   );
 }

@@ -36,7 +36,7 @@ test("the timeout of a page counts only until the next page is read", () => {
   });
   const covered = { start: "2026-03-01T00:00:00Z" };
   const late = page(["timed out, so only the time since"], covered);
-  const damaged = page(["shard 7 is damaged", "timed out, so only the time since"], covered);
+  const damaged = page(["timed out, so only the time since", "shard 7 is damaged"], covered);
   expect(completenessOfPages([late])?.state).toBe("partial");
   expect(completenessOfPages([late, page([])])).toMatchObject({ state: "complete", reasons: [] });
   expect(completenessOfPages([damaged, page([])])).toMatchObject({

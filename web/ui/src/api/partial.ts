@@ -9,9 +9,6 @@ type Completeness = Schemas["Completeness"];
 /** The parameter with which a count or a table that times out answers for a part of its time. */
 export const OR_PART = { allow_partial: true };
 
-/** The reason that the server gives for an answer with `covered` begins with this. */
-const TIMED_OUT = "timed out";
-
 const bySignal = new WeakMap<AbortSignal, Completeness[]>();
 const byQuery = new WeakMap<object, Completeness[]>();
 
@@ -70,6 +67,7 @@ export function completenessOfPages(
 
 function withoutTimeout({ covered, ...rest }: Completeness): Completeness {
   if (!covered) return rest;
-  const reasons = rest.reasons.filter((reason) => !reason.startsWith(TIMED_OUT));
+  // In an answer with `covered`, the first reason is the timeout.
+  const reasons = rest.reasons.slice(1);
   return { ...rest, reasons, state: reasons.length > 0 ? rest.state : "complete" };
 }

@@ -2,11 +2,15 @@
 
 import { address, get, type Scoped, type Times } from "./http";
 import { OR_PART } from "./partial";
-import type { ParametersOf, Schemas } from "./schema";
+import type { AnswerOf, ParametersOf, Schemas } from "./schema";
 
 export type Attributes = Schemas["Attributes"];
 export type SpanEvent = Schemas["Event"];
 export type LogOrSpan = Schemas["Record"];
+export type Row = NonNullable<LogOrSpan["row"]>;
+export type Remark = NonNullable<SearchAnswer["remarks"]>[number];
+export type FacetsAnswer = AnswerOf<"get", "/api/v1/facets">;
+export type Facet = FacetsAnswer["facets"][number];
 export type Completeness = Schemas["Completeness"];
 export type SearchAnswer = Schemas["SearchAnswer"];
 export type HistogramGroup = Schemas["HistogramGroup"];
@@ -30,24 +34,32 @@ export interface SearchParameters extends Scoped {
   order?: "asc" | "desc";
   /** Names whose values each record gets in `fields`. */
   fields?: readonly string[];
-  /** Whether the server takes the time to suggest another query if nothing matches. */
-  suggest?: "true";
+  /** Whether each record gets its `row`. True by default. */
+  rows?: boolean;
 }
 
 export function search(p: SearchParameters, signal?: AbortSignal): Promise<SearchAnswer> {
-  const { q, start, end, cursor, suggest, order = "desc" } = p;
+  const { q, start, end, cursor, rows = true, order = "desc" } = p;
   const named = p.fields?.join(",");
   return get(
     "/api/v1/search",
-    { q, start, end, limit: p.limit, cursor, order, fields: named, suggest },
+    { q, start, end, limit: p.limit, cursor, order, fields: named, rows },
     signal,
   );
+}
+
+/** The first part of the keys under which suggestions are cached. */
+export const SUGGESTIONS_KEY = "suggestions";
+
+/** Tries looser queries and other times, for about a second. */
+export function suggestions({ q, start, end }: Scoped, signal?: AbortSignal) {
+  return get("/api/v1/suggestions", { q, start, end }, signal);
 }
 
 export type ContextParameters = ParametersOf<"get", "/api/v1/context">;
 
 export function context(p: ContextParameters, signal?: AbortSignal): Promise<ContextAnswer> {
-  return get("/api/v1/context", p, signal);
+  return get("/api/v1/context", { ...p, rows: true }, signal);
 }
 
 /** The address of a search, for a curl line. */
@@ -99,6 +111,19 @@ export function aggregateAddress(p: AggregateParameters & Partial<typeof OR_PART
 
 export function fields(p: Times & { q?: string }, signal?: AbortSignal): Promise<FieldsAnswer> {
   return get("/api/v1/fields", { q: p.q, start: p.start, end: p.end, ...OR_PART }, signal);
+}
+
+export interface FacetsParameters extends Scoped {
+  names: readonly string[];
+  /** Only values that contain this text, also those of other fields. */
+  find?: string;
+  limit: number;
+}
+
+export function facets(p: FacetsParameters, signal?: AbortSignal): Promise<FacetsAnswer> {
+  const { q, start, end, find, limit } = p;
+  const names = p.names.join(",");
+  return get("/api/v1/facets", { q, start, end, names, find, limit, ...OR_PART }, signal);
 }
 
 export interface FieldValuesParameters extends Times {
@@ -156,5 +181,5 @@ const TAIL_BACKFILL_RECORDS = 50;
  */
 export function tailAddress(q: string, cursor?: string): string {
   const backfill = cursor ? undefined : TAIL_BACKFILL_RECORDS;
-  return address("/api/v1/tail", { q: q || "*", cursor, backfill });
+  return address("/api/v1/tail", { q: q || "*", cursor, backfill, rows: true });
 }

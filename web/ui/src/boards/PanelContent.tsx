@@ -13,7 +13,7 @@ import { AnswerTable } from "../explore/AnswerTable";
 import { Lines } from "../explore/ChartView";
 import { PatternsView } from "../explore/PatternsView";
 import { tableRequest } from "../explore/table";
-import { useVolume } from "../explore/useVolume";
+import { useVolumeIn } from "../explore/useVolume";
 import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { RecordsView } from "../records/RecordsView";
@@ -44,7 +44,7 @@ export function Waiting({ error }: { error: Error | null }) {
 
 function Volume() {
   const { query, times, zone, go } = useScope();
-  const { value, stale, error } = useVolume(query);
+  const { value, stale, error } = useVolumeIn(times, query);
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],
@@ -115,7 +115,7 @@ function Aggregated(props: ContentProps) {
   if (!answer) return <Waiting error={error} />;
   return (
     <>
-      <Notes notes={answer.notes} />
+      <Notes remarks={answer.remarks} />
       <Answer {...props} answer={answer} />
     </>
   );

@@ -14,7 +14,7 @@ export function CallPanels({ answer, peer }: { answer: CallsAnswer; peer: Peer }
   const { calls, total } = answer;
   return (
     <>
-      <Notes notes={answer.notes} />
+      <Notes remarks={answer.remarks} />
       <CallPanel
         title="Calls by total time"
         calls={calls.filter((call) => !call.is_background)}

@@ -107,7 +107,7 @@ function Findings({ plan, choice }: { plan: ComparePlan; choice: Choice }) {
     );
   return (
     <>
-      <Notes notes={plan.notes} />
+      <Notes remarks={plan.remarks} />
       {origin && (
         <section className="panel p-4">
           <h3 className="mb-3 flex flex-wrap items-center gap-2 text-sm">

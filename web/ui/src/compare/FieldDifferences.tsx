@@ -60,9 +60,7 @@ export function FieldDifferences({ sides, fields = 6 }: FieldDifferencesProps) {
     );
   }
   const headline = headlineOf(query.data);
-  const unique = skipped
-    .filter((one) => one.reason.startsWith("it is nearly unique"))
-    .map((one) => visibleText(one.field));
+  const unique = skipped.filter((one) => one.nearly_unique).map((one) => visibleText(one.field));
   return (
     <div className="space-y-3">
       {headline && <Sentence headline={headline} />}

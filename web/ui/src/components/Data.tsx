@@ -45,6 +45,26 @@ export function DataLine({ text, words, className = "" }: DataProps) {
   );
 }
 
+/** One line in parts, of which those at odd places are marked. */
+export function DataParts({
+  parts,
+  className = "",
+}: {
+  parts: readonly string[];
+  className?: string;
+}) {
+  return (
+    <bdi className={`data ${className}`}>
+      {parts.map((text, i) => (
+        // oxlint-disable-next-line react/no-array-index-key
+        <span key={i} className={i % 2 === 0 ? undefined : "marked"}>
+          <Pieces text={text} words={undefined} multiline={false} />
+        </span>
+      ))}
+    </bdi>
+  );
+}
+
 /** All of it, with its own line breaks; very long text opens on demand. */
 export function DataBlock({ text, words, className = "" }: DataProps) {
   const [whole, setWhole] = useState(false);

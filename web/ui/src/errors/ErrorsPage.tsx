@@ -94,7 +94,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
   const more = LIMITS.find((one) => one > limit);
   return (
     <>
-      <Notes notes={answer.notes} />
+      <Notes remarks={answer.remarks} />
       {groups.length === 0 ? (
         <NoErrors />
       ) : (

@@ -6,10 +6,9 @@ import { DataBlock, DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
 import { ServiceName } from "../components/Tags";
 import { Icon } from "../design/Icon";
-import { reasonOf } from "../records/message";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
-import { messageOf } from "../text/value";
+import { messageOf, valueText } from "../text/value";
 import { TimeCell } from "../time/TimeCell";
 
 export function GroupDetail({ group }: { group: ErrorGroup }) {
@@ -59,7 +58,11 @@ export function GroupDetail({ group }: { group: ErrorGroup }) {
 /** The message of the example, its reason and its stack, each of them once. */
 function textsOf({ example, stack }: ErrorGroup): string[] {
   const message = example.short_body ?? messageOf(example);
-  const texts = [...new Set([message, reasonOf(example), stack ?? ""])];
+  const exception = [...(example.events ?? []), example]
+    .map(({ attributes }) => attributes["exception.message"])
+    .find((text) => text !== undefined);
+  const reason = example.status_message || valueText(exception);
+  const texts = [...new Set([message, reason, stack ?? ""])];
   // A stack may be a part of the message.
   return texts.filter((text, i) => text && !texts.slice(0, i).some((one) => one.includes(text)));
 }

@@ -157,11 +157,11 @@ interface NumbersProps {
 function Numbers({ answer, roles, placeKey }: NumbersProps) {
   return (
     <>
-      <Notes notes={answer.notes} />
       {answer.rows.length === 0 ? (
-        <Nothing what="rows" despite="the steps make no row of them" hasNotes />
+        <Nothing what="rows" despite="the steps make no row of them" answer={answer} />
       ) : (
         <>
+          <Notes remarks={answer.remarks} />
           <div className="flex px-4 max-sm:flex-col">
             <Lines answer={answer} roles={roles} ofDurations={false} />
             <Lines answer={answer} roles={roles} ofDurations />

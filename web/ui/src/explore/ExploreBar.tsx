@@ -27,7 +27,7 @@ interface ExploreBarProps {
 
 export function ExploreBar({ tab, showsFilters, onFilters, children }: ExploreBarProps) {
   const { q, go } = useScope();
-  const counts: Partial<Record<View, number | undefined>> = useCounts();
+  const counts: Partial<Record<View, number | undefined>> = useCounts(tab);
   // A phone has room for the names of the tabs and one number.
   const isNarrow = useNarrow();
   const notation = isNarrow ? "compact" : "standard";
@@ -44,11 +44,11 @@ export function ExploreBar({ tab, showsFilters, onFilters, children }: ExploreBa
         type="button"
         className="button max-sm:order-1 lg:hidden"
         aria-expanded={showsFilters}
-        title="Filters"
+        title="Fields"
         onClick={onFilters}
       >
         <Icon name="filter" />
-        <span className="max-sm:sr-only">Filters</span>
+        <span className="max-sm:sr-only">Fields</span>
       </button>
       <Tabs label="View" tabs={tabs} value={tab} onChange={(view) => go({ view })} />
       <div className="ml-auto flex items-center gap-1 py-1 max-sm:order-2 sm:gap-2">

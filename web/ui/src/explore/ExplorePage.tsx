@@ -9,18 +9,17 @@ import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { QueryProblem } from "../query/QueryProblem";
-import { viewFor } from "../query/useAsk";
+import { viewFor } from "../query/view";
 import { RecordsView } from "../records/RecordsView";
 import { FittedScope } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { useStoreIsEmpty } from "../welcome/useStoreIsEmpty";
-import { ColumnsMenu } from "./ColumnsMenu";
 import { DownloadMenu } from "./DownloadMenu";
 import "./explore.css";
 import { ExploreBar, VIEWS, type View } from "./ExploreBar";
-import { Facets } from "./Facets";
 import { JourneysView } from "./JourneysView";
 import { PatternsView } from "./PatternsView";
+import { Sidebar } from "./Sidebar";
 import { useColumnChoice } from "./useColumnChoice";
 import { hasNoJourneys, hasOthers, useJourneys } from "./useJourneys";
 
@@ -112,7 +111,7 @@ function Results() {
         <Tools {...shown} />
       </ExploreBar>
       <div className="relative flex min-h-0 flex-1">
-        <Facets open={filters} />
+        <Sidebar isOpen={filters} columns={columnsOf(shown)} />
         <ListColumns value={shown.recordColumns}>
           <Content {...shown} />
         </ListColumns>
@@ -121,33 +120,27 @@ function Results() {
   );
 }
 
+function columnsOf({ view, recordColumns, requestColumns }: Shown) {
+  if (view === "records") return recordColumns;
+  return view === "journeys" ? requestColumns : null;
+}
+
 function Tools({ view, kind, sort, order, wrap, recordColumns, requestColumns }: Shown) {
   const { go } = useScope();
   return (
     <>
       {view === "journeys" && (
-        <>
-          <Segments
-            label="Sort"
-            options={SORTS}
-            value={sort}
-            onChange={(one) => go({ sort: one })}
-          />
-          <ColumnsMenu choice={requestColumns} />
-        </>
+        <Segments label="Sort" options={SORTS} value={sort} onChange={(one) => go({ sort: one })} />
       )}
       {view === "records" && (
-        <>
-          <button
-            type="button"
-            className="button max-sm:hidden"
-            aria-pressed={wrap}
-            onClick={() => go({ wrap: wrap ? "" : "1" })}
-          >
-            Wrap
-          </button>
-          <ColumnsMenu choice={recordColumns} />
-        </>
+        <button
+          type="button"
+          className="button max-sm:hidden"
+          aria-pressed={wrap}
+          onClick={() => go({ wrap: wrap ? "" : "1" })}
+        >
+          Wrap
+        </button>
       )}
       <DownloadMenu
         view={view}
@@ -183,6 +176,7 @@ function Content(shown: Shown) {
           order={shown.order}
           columns={recordColumns.names}
           wrap={shown.wrap}
+          suggests
           placeKey={placeKey}
           onOrder={(order) => go({ order })}
           onFilter={(added) => go({ q: addCondition(query, added) })}
@@ -198,6 +192,7 @@ function Content(shown: Shown) {
       return (
         <PatternsView
           q={recordsPart(query)}
+          suggests
           placeKey={placeKey}
           onShow={(added) => go({ q: addCondition(withoutTable(query), added), view: "records" })}
         />

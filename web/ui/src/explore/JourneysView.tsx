@@ -22,6 +22,7 @@ import { TimeCell, timeColumnWidth } from "../time/TimeCell";
 import { EarlierResults } from "../query/EarlierResults";
 import { JourneyPeek } from "./JourneyPeek";
 import { OtherJourneys } from "./OtherJourneys";
+import { Suggestions } from "./Suggestions";
 import type { FoundJourneys } from "./useJourneys";
 import { WithoutIds } from "./WithoutIds";
 
@@ -57,7 +58,7 @@ export function JourneysView({
   return (
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={query.isPlaceholderData}>
       <EarlierResults isShown={query.isPlaceholderData} />
-      <Notes notes={pages?.[0]?.notes} />
+      <Notes remarks={pages?.[0]?.remarks} />
       <OtherJourneys kind={kind} found={query} />
       <WithoutIds />
       <DataTable
@@ -86,6 +87,7 @@ export function JourneysView({
           </div>
         }
       />
+      <Suggestions isAnswered={!query.isFetching && rows.length > 0} shown={pages?.[0]?.remarks} />
     </div>
   );
 }

@@ -11,7 +11,7 @@ const WHAT = "polls, jobs and logs that belong to no request";
 
 export function OtherJourneys({ kind, found }: { kind: JourneyKind; found: FoundJourneys }) {
   const { go } = useScope();
-  const { journeys: requests, background } = useCounts();
+  const { journeys: requests, background } = useCounts("journeys");
   const others =
     background === undefined ? "background journeys" : counted(background, "background journey");
   if (kind === "background")

@@ -1,8 +1,7 @@
 // What the messages have in common: alike ones in one row, those that are new first.
 
-import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { patterns, type ApiError, type Pattern, type PatternsAnswer, type Scoped } from "../api";
+import type { Pattern, PatternsAnswer } from "../api";
 import { DataLine } from "../components/Data";
 import { LevelWord, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
@@ -13,39 +12,42 @@ import { addCondition } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { patternExclusion, patternQuery } from "../query/pattern";
 import { QueryFailure } from "../query/QueryProblem";
-import { periodBefore } from "../scope/scope";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
 import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "./Nothing";
+import { Suggestions } from "./Suggestions";
+import { usePatterns } from "./usePatterns";
 
 interface PatternsViewProps {
   q: string;
   placeKey: string;
+  /** Whether looser queries are offered below the list. */
+  suggests?: boolean;
   onShow: (condition: string) => void;
 }
 
-/** The most that the route gives. */
-const PATTERNS_MAX = 1_000;
-
-export function PatternsView({ q, placeKey, onShow }: PatternsViewProps) {
-  const { times, asOf } = useScope();
-  const found = useQuery<PatternsAnswer, ApiError>({
-    queryKey: ["patterns", q, times, asOf],
-    queryFn: ({ signal }) => patternsOf({ q, ...times }, signal),
-    placeholderData: keepPreviousData,
-  });
+export function PatternsView({ q, placeKey, suggests = false, onShow }: PatternsViewProps) {
+  const found = usePatterns(q);
   const columns = useMemo(() => columnsOf(onShow), [onShow]);
   if (found.error && !found.data)
     return <QueryFailure text={q} error={found.error} retry={() => void found.refetch()} />;
-  if (!found.data) return <LoadingRows />;
-  if (found.data.patterns.length === 0)
-    return <Nothing what="log messages" despite="none of them is a log with a message" />;
+  const isEmpty = found.data?.patterns.length === 0;
+  if (!found.data || (isEmpty && found.isPlaceholderData)) return <LoadingRows />;
+  if (isEmpty)
+    return (
+      <Nothing
+        what="log messages"
+        despite="none of them is a log with a message"
+        answer={found.data}
+        isAnswered={!found.isFetching}
+      />
+    );
   return (
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={found.isPlaceholderData}>
       <EarlierResults isShown={found.isPlaceholderData} />
-      <Notes notes={found.data.notes} />
+      <Notes remarks={found.data.remarks} />
       <DataTable
         label="Patterns"
         columns={columns}
@@ -64,29 +66,9 @@ export function PatternsView({ q, placeKey, onShow }: PatternsViewProps) {
         )}
         footer={footerOf(found.data)}
       />
+      {suggests && <Suggestions isAnswered={!found.isFetching} shown={found.data.remarks} />}
     </div>
   );
-}
-
-/**
- * All numbers are those of the time range. A second answer, which includes the period before, only
- * says which patterns are new; `new_total` is null without it.
- */
-async function patternsOf(scoped: Scoped, signal: AbortSignal): Promise<PatternsAnswer> {
-  const limit = PATTERNS_MAX;
-  const before = periodBefore(scoped);
-  const longer = before && { ...scoped, start: before.start, since: scoped.start };
-  const [answer, history] = await Promise.all([
-    patterns({ ...scoped, limit }, signal),
-    longer && patterns({ ...longer, limit, buckets: 1 }, signal).catch(() => null),
-  ]);
-  const fresh = new Set(history?.patterns.filter((one) => one.new).map((one) => one.pattern));
-  const marked = answer.patterns.map((one) => ({ ...one, new: fresh.has(one.pattern) }));
-  return {
-    ...answer,
-    patterns: marked.sort((a, b) => Number(b.new) - Number(a.new)),
-    new_total: history?.new_total ?? null,
-  };
 }
 
 function footerOf({ patterns: shown, total, beyond, new_total }: PatternsAnswer): string {

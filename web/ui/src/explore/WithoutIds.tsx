@@ -6,13 +6,18 @@ import { Notice } from "../design/Notice";
 import { addCondition, withoutTable } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
+import { useVolume } from "./useVolume";
 
 export function WithoutIds() {
   const { query, times, asOf, go } = useScope();
   const q = addCondition(withoutTable(query), "-id:*");
+  // Every span has an id.
+  const { value: volume, isSettled } = useVolume(query);
+  const mayHaveLogs = volume === null || volume.spans < volume.total;
   const records = useQuery({
     queryKey: ["without-ids", q, times, asOf],
     queryFn: ({ signal }) => count({ q, ...times }, signal),
+    enabled: isSettled && mayHaveLogs,
     retry: false,
   }).data?.count;
   if (!records) return null;

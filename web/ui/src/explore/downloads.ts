@@ -14,7 +14,7 @@ import {
   type SearchParameters,
 } from "../api";
 import { saveFile } from "../design/saveFile";
-import { fieldOf, journeyIdOf, reasonOf } from "../records/message";
+import { errorOfRow, fieldOf, journeyIdOf } from "../records/message";
 import { counted } from "../text/counted";
 import { csvText } from "../text/csv";
 import { jsonText, messageOf } from "../text/value";
@@ -35,7 +35,7 @@ const REQUESTS = { noun: "request", page: 1_000, max: 10_000 };
 const RECORD_CELLS: Record<string, (record: LogOrSpan) => string> = {
   status: (record) => record.status ?? "",
   duration_ns: (record) => String(record.duration_ns ?? ""),
-  error: reasonOf,
+  error: errorOfRow,
   id: (record) => journeyIdOf(record) ?? "",
 };
 
@@ -44,7 +44,7 @@ export async function saveRecords(
   format: Format,
 ): Promise<Saved> {
   const { rows, saved } = await readPages(RECORDS, async (cursor, limit) => {
-    const page = await search({ ...wanted, limit, cursor });
+    const page = await search({ ...wanted, limit, cursor, rows: format === "csv" });
     return { ...page, rows: page.records };
   });
   const columns = wanted.fields ?? [];

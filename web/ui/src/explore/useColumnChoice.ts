@@ -10,8 +10,6 @@ import { store, stored } from "../session/stored";
 
 export interface ColumnChoice {
   names: readonly string[];
-  /** The columns until the reader chooses others. */
-  defaults: readonly string[];
   toggle: (name: string) => void;
   /** Missing while the defaults are shown. */
   reset: (() => void) | undefined;
@@ -51,7 +49,6 @@ export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   };
   return {
     names,
-    defaults,
     toggle: (name) => {
       const next = names.includes(name) ? names.filter((one) => one !== name) : [...names, name];
       keep(next.filter((one) => !made.includes(one)).join(","));

@@ -1,9 +1,10 @@
 // The numbers on the tabs of Explore.
 
 import { useQuery } from "@tanstack/react-query";
-import { journeyCounts, patterns } from "../api";
+import { journeyCounts } from "../api";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
+import { usePatterns } from "./usePatterns";
 import { useVolume } from "./useVolume";
 
 /** Counting requests stitches all of them. Beyond this, a number on a tab is not worth the work. */
@@ -11,31 +12,26 @@ const COUNTED_RECORDS_MAX = 50_000;
 
 export type Counts = Record<"journeys" | "background" | "records" | "patterns", number | undefined>;
 
-/** A number is missing while it is counted, and where counting takes too long. */
-export function useCounts(): Counts {
+/**
+ * A number is missing while it is counted, and where counting takes too long. Requests and patterns
+ * are counted once their tab is opened.
+ */
+export function useCounts(tab: string): Counts {
   const { query, times, asOf } = useScope();
   const q = recordsPart(query);
   const volume = useVolume(query);
   const records = volume.stale ? undefined : volume.value?.total;
-  const options = {
-    enabled: records !== undefined && records <= COUNTED_RECORDS_MAX,
-    retry: false,
-  };
   const journeys = useQuery({
     queryKey: ["journey-count", q, times, asOf],
     queryFn: ({ signal }) => journeyCounts({ q, ...times }, signal),
-    ...options,
+    enabled: tab === "journeys" && records !== undefined && records <= COUNTED_RECORDS_MAX,
+    retry: false,
   });
-  const kinds = useQuery({
-    queryKey: ["pattern-count", q, times, asOf],
-    queryFn: async ({ signal }) =>
-      (await patterns({ q, ...times, limit: 1, buckets: 1 }, signal)).total,
-    ...options,
-  });
+  const patterns = usePatterns(q, tab === "patterns");
   return {
     journeys: journeys.data?.requests,
     background: journeys.data?.background,
     records,
-    patterns: kinds.data,
+    patterns: patterns.isPlaceholderData ? undefined : patterns.data?.total,
   };
 }

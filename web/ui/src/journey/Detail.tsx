@@ -12,7 +12,7 @@ import { TargetNote } from "../components/TargetNote";
 import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
 import { RecordLinks } from "../records/RecordLinks";
-import { shortMessage } from "../records/message";
+import { shortMessage, withoutRows } from "../records/message";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
@@ -90,7 +90,7 @@ export function Detail({
             </TabButton>
           </div>
         </div>
-        <CopyButton text={jsonText(raw, 2)} label="Copy JSON" />
+        <CopyButton text={jsonText(withoutRows(raw), 2)} label="Copy JSON" />
         <button
           type="button"
           className="icon-button size-6"
@@ -122,7 +122,7 @@ export function Detail({
             <span className="data">{visibleText(error)}</span>
           </Notice>
         )}
-        {shown === "raw" && raw && <RawRecord value={raw} />}
+        {shown === "raw" && raw && <RawRecord value={withoutRows(raw)} />}
         {logsOnly && node && <About node={node} />}
         {shown === "logs" && !outlined && (
           <SubtreeLogs model={model} rows={logs} onSelect={onSelect} />

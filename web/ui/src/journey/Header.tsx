@@ -122,18 +122,14 @@ function Ids({ head }: { head: JourneyHead }) {
 }
 
 function Missing({ head, loading, finished, reload }: Omit<HeaderProps, "model">) {
-  const { state, reasons = [], missing_parents: parents = 0 } = head.completeness;
+  const { state, reasons = [] } = head.completeness;
   if (!finished)
     return (
       <span role="status" className="text-sm text-muted">
         Loading {counted(head.nodes_total ?? 0, "span")}…
       </span>
     );
-  const told = reasons.some((reason) => reason.includes("parent"));
-  const all = [
-    ...(parents > 0 && !told ? [`${counted(parents, "parent")} missing`] : []),
-    ...reasons.map(visibleText),
-  ];
+  const all = reasons.map(visibleText);
   if (state === "complete" && all.length === 0) return null;
   // A filter may hide records, and another try shows no more.
   if (state === "complete")

@@ -167,7 +167,10 @@ describe("loading", () => {
       100_000,
     );
     const loaded = await all();
-    expect(asked).toEqual(["/api/v1/journey/x?limit=1000", "/api/v1/journey/x/skeleton?"]);
+    expect(asked).toEqual([
+      "/api/v1/journey/x?limit=1000&rows=true",
+      "/api/v1/journey/x/skeleton?",
+    ]);
     expect(loaded.map((one) => [one.model.nodes, one.finished])).toEqual([
       [null, false],
       [null, true],
@@ -204,19 +207,19 @@ describe("a node of a large journey", () => {
     const model = outline(Array.from({ length: 40 }, () => 1));
     expect((await source.node(model, 21)).node_id).toBe("n21");
     expect((await source.node(model, 22)).node_id).toBe("n22");
-    expect(asked).toEqual(["/api/v1/journey/x?limit=16&cursor=n16"]);
+    expect(asked).toEqual(["/api/v1/journey/x?limit=16&cursor=n16&rows=true"]);
   });
 
   it("comes alone where there are very many logs", async () => {
     const asked = serve([node(0), node(1)]);
     expect((await new NodeSource(question).node(outline([29_000, 1]), 1)).node_id).toBe("n1");
-    expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1"]);
+    expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1&rows=true"]);
   });
 
   it("comes from the snapshot of the skeleton", async () => {
     const asked = serve([node(0), node(1)]);
     await new NodeSource(question, "a-b-c").node(outline([29_000, 1]), 1);
-    expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1.0.a-b-c"]);
+    expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1.0.a-b-c&rows=true"]);
   });
 
   it("is not taken for another when the journey has changed", async () => {

@@ -12,8 +12,7 @@ import { RecordDetail } from "../records/RecordDetail";
 import { RecordLine } from "../records/RecordLine";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
-import { shortMessage } from "../records/message";
-import { useRowHeight } from "../theme/density";
+import { lineOf, rowOf } from "../records/message";
 import { TimeCell } from "../time/TimeCell";
 import type { LiveItem } from "./buffer";
 import { colorOf } from "./highlights";
@@ -25,8 +24,6 @@ interface LiveListProps {
   /** The query that is followed. */
   q: string;
   words: readonly string[];
-  /** The fields that steps of the query make. */
-  fields: readonly string[];
   highlights: readonly string[];
   held: boolean;
   open: ReadonlySet<string>;
@@ -39,17 +36,18 @@ interface LiveListProps {
   follow: () => void;
 }
 
+const RECORD_LINE_PIXELS = 25;
+
 export function LiveList(props: LiveListProps) {
   const { tail, held, open, setOpen, setReading, follow } = props;
   const { items } = tail;
   const scroller = useRef<HTMLDivElement>(null);
   const handlers = useReading(scroller, setReading);
   const narrow = useNarrow();
-  const rowHeight = useRowHeight();
   const virtual = useVirtualizer({
     count: items.length,
     getScrollElement: () => scroller.current,
-    estimateSize: () => (narrow ? 52 : rowHeight - 6),
+    estimateSize: () => (narrow ? 52 : RECORD_LINE_PIXELS),
     getItemKey: (index) => items[index]?.key ?? index,
     overscan: 12,
   });
@@ -135,7 +133,6 @@ function Item({
   naming,
   onNamed,
   words,
-  fields,
   highlights,
   onFilter,
 }: ItemProps) {
@@ -166,9 +163,8 @@ function Item({
     <>
       <RecordLine
         record={item.record}
-        words={words}
-        fields={fields}
-        color={colorOf(`${shortMessage(item.record)} ${item.record.service}`, highlights)}
+        words={highlights}
+        color={colorOf(`${lineOf(rowOf(item.record))} ${item.record.service}`, highlights)}
         // The arrow keys lead from the newest record to the others.
         isStop={isLast || isOpen}
         isOpen={isOpen}

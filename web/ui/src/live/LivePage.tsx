@@ -110,7 +110,6 @@ function Following({ query }: { query: Query }) {
           tail={tail}
           q={q}
           words={query.words}
-          fields={query.fields}
           highlights={highlights.words}
           held={held}
           open={open}

@@ -26,7 +26,7 @@ export function ServicesByChange() {
     <section className="panel min-h-48 p-3" aria-label="Services" aria-busy={isPending}>
       <h2 className="panel-title mb-1">Services by change</h2>
       {error && <Failure error={error} retry={() => void refetch()} />}
-      <Notes notes={data?.notes} />
+      <Notes remarks={data?.remarks} />
       <SilentServices names={silent} className="my-2" />
       <table className="plain-table">
         <thead>

@@ -1,49 +1,53 @@
-// What the server says about an answer. A query that a note suggests can be clicked.
+// What the server says about an answer. A query that a remark offers can be clicked.
 
-import { useQuery } from "@tanstack/react-query";
 import { Fragment } from "react";
+import type { Remark } from "../api";
 import { DataLine } from "../components/Data";
 import { Notice } from "../design/Notice";
-import { describing } from "./described";
 import { useAsk } from "./useAsk";
 
-/** What stands before a query that the server offers. */
-const OFFER = ": try ";
-
-/** Returns whether a note offers another query. */
-export function isSuggestion(note: string): boolean {
-  return note.includes(`${OFFER}\``);
+interface NotesProps {
+  remarks?: readonly Remark[] | undefined;
+  /** The sentences of an answer that has no remarks. */
+  notes?: readonly string[] | undefined;
 }
 
-export function Notes({ notes }: { notes?: readonly string[] | undefined }) {
-  return notes?.map((note) => (
-    <Notice key={note} tone="warn" className="m-2 text-left wrap-anywhere">
-      {note.split(/(`[^`]+`)/).map((part, i, parts) => (
-        // Parts have no identity of their own; they are replaced together with their note.
-        // oxlint-disable-next-line react/no-array-index-key
-        <Fragment key={i}>
-          {i % 2 === 0 ? (
-            <DataLine text={part} />
-          ) : (
-            <Code text={part.slice(1, -1)} lead={parts[i - 1] ?? ""} />
-          )}
-        </Fragment>
-      ))}
+export function Notes({ remarks, notes }: NotesProps) {
+  const ask = useAsk();
+  const all: readonly Sentence[] = remarks ?? notes?.map((text) => ({ text })) ?? [];
+  return all.map((remark) => (
+    <Notice key={remark.text} tone="warn" className="m-2 text-left wrap-anywhere">
+      <RemarkText remark={remark} onRun={(q) => void ask(q)} />
     </Notice>
   ));
 }
 
-/** Notes also quote names and parts of queries. A suggestion has a step, or follows "try". */
-function Code({ text, lead }: { text: string; lead: string }) {
-  const ask = useAsk();
-  const isOffered = lead.endsWith(OFFER);
-  const enabled = isOffered || text.includes("|");
-  const { data: query } = useQuery({ ...describing(text), enabled });
-  const code = <DataLine text={text} className="font-mono" />;
-  if (!query || query.error || (!isOffered && query.filter_end === text.length)) return code;
+type Sentence = Pick<Remark, "text" | "query">;
+
+/** The query is a button where the sentence quotes it, or else after the sentence. */
+export function RemarkText({ remark, onRun }: { remark: Sentence; onRun: (q: string) => void }) {
+  const { text, query } = remark;
+  if (query === undefined || query === null) return <Quoting text={text} />;
+  const quoted = `\`${query}\``;
+  const at = text.lastIndexOf(quoted);
   return (
-    <button type="button" className="link text-left underline" onClick={() => void ask(text)}>
-      {code}
-    </button>
+    <>
+      <Quoting text={at < 0 ? `${text} ` : text.slice(0, at)} />
+      <button type="button" className="link text-left underline" onClick={() => onRun(query)}>
+        <DataLine text={query || "*"} className="font-mono" />
+      </button>
+      {at >= 0 && <Quoting text={text.slice(at + quoted.length)} />}
+    </>
   );
+}
+
+/** Names and parts of queries stand in backticks. */
+function Quoting({ text }: { text: string }) {
+  return text.split(/`([^`]+)`/).map((part, i) => (
+    // Parts have no identity of their own; they are replaced together with their text.
+    // oxlint-disable-next-line react/no-array-index-key
+    <Fragment key={i}>
+      <DataLine text={part} className={i % 2 === 0 ? "" : "font-mono"} />
+    </Fragment>
+  ));
 }

@@ -9,7 +9,7 @@ import { Colored } from "./Colored";
 import { rememberQuery } from "./history";
 import { HistoryMenu, openHistory } from "./HistoryMenu";
 import { SUGGESTIONS_ID, suggestionId, SuggestionList } from "./SuggestionList";
-import { useAsk } from "./useAsk";
+import { useNewSearch } from "./useAsk";
 import { useCompletion } from "./useCompletion";
 
 // The first page does not need the list of ids.
@@ -134,22 +134,18 @@ export function QueryBox() {
   );
 }
 
-/** Where what was typed leads: a journey, the tail that is open, or the results. */
+/** Where what was typed leads: a journey, or the results. */
 function useOpen(): { open: (id: string) => void; search: (q: string) => void } {
   const scope = useScope();
   const navigate = useNavigate();
-  const ask = useAsk();
-  const path = useRouterState({ select: (state) => state.location.pathname });
-  const { q: _q, ...rest } = scope.search;
-  const tz = rest.tz ? { tz: rest.tz } : {};
+  const search = useNewSearch();
+  const tz = scope.search.tz ? { tz: scope.search.tz } : {};
   return {
     open: (id) => void navigate({ to: "/journey/$id", params: { id }, search: tz }),
     search: (text) => {
       const q = text.trim();
       rememberQuery(q);
-      if (/^\/(live|explore|errors|boards\/.+)$/.test(path)) void ask(q).then(scope.refresh);
-      else
-        void navigate({ to: "/explore", search: { ...rest, ...(q && { q }) } }).then(scope.refresh);
+      void search(q);
     },
   };
 }

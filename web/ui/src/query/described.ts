@@ -22,7 +22,13 @@ const ADDRESS_BYTES_MAX = 65_000;
 export function describing(text: string, caret?: number) {
   return queryOptions({
     queryKey: ["query", text, caret],
-    queryFn: async (): Promise<Query> => {
+    queryFn: async ({ client }): Promise<Query> => {
+      // A text that was typed is described already.
+      const typed = client
+        .getQueriesData<Query>({ queryKey: ["query", text] })
+        .find(([, one]) => one)?.[1];
+      if (typed && caret === undefined) return typed;
+
       const isTooLong = new URLSearchParams({ text }).toString().length > ADDRESS_BYTES_MAX;
       if (isTooLong || (text === "" && caret === undefined)) return undescribed(text);
       // Without a position, the server also looks up the ids of the query, which takes longer.

@@ -130,6 +130,12 @@ export function selectionOf(query: Query, field: string): Selection | undefined 
   return undefined;
 }
 
+/** Returns the values of a field that a query excludes, each with the term that says so. */
+export function exclusionsOf(query: Query, field: string): Map<string, QueryTerm> {
+  const terms = requiredTerms(query).filter((term) => term.negated && term.field === field);
+  return new Map(terms.flatMap((term) => (term.value === null ? [] : [[term.value, term]])));
+}
+
 /** The query with exactly these values of a field; with none, it allows all. */
 export function withValues(query: Query, field: string, values: readonly string[]): string {
   const term = selectionOf(query, field)?.term;

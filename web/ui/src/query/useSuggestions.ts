@@ -1,11 +1,11 @@
 // Suggestions for the query box. They are never waited for: the query runs as it stands.
 
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
 import { fields, fieldValues, type QueryCompletion } from "../api";
+import { useSettled } from "../design/useSettled";
 import { useScope } from "../scope/ScopeProvider";
 import { continues, fieldsFor, hasFewValues, textOfField } from "./complete";
-import { literal } from "./edit";
+import { condition, literal } from "./edit";
 
 export interface Suggestion {
   /** What is shown, and what is put in the place of what was typed. */
@@ -16,8 +16,9 @@ export interface Suggestion {
 }
 
 const FIELDS_STALE_MS = 60_000;
-const TYPING_MS = 150;
 const VALUES_MAX = 8;
+const SERVICES_READ = 1_000;
+const SERVICE_WORD_LENGTH_MIN = 2;
 
 export function useSuggestions(at: QueryCompletion | null): readonly Suggestion[] {
   // After a blank between conditions anything may follow, and a list would only be in the way.
@@ -41,6 +42,7 @@ export function useSuggestions(at: QueryCompletion | null): readonly Suggestion[
     placeholderData: (before, query) => (query?.queryKey[1] === field ? before : undefined),
     retry: false,
   });
+  const services = useServices(asked?.condition ? asked.typed : "");
   if (asked === null) return [];
   const words = asked.suggestions.map(({ label, text, help }) => ({ label, text, about: help }));
   const names = fieldsFor(asked.typed, asked.field ? (known.data ?? []) : [])
@@ -60,14 +62,33 @@ export function useSuggestions(at: QueryCompletion | null): readonly Suggestion[
     }));
   // Names come before functions, because most conditions and values are about a field.
   const isName = (_: unknown, i: number) => asked.suggestions[i]?.kind === "field";
-  return [...words.filter(isName), ...names, ...stored, ...words.filter((w, i) => !isName(w, i))];
+  return [
+    ...words.filter(isName),
+    ...names,
+    ...services,
+    ...stored,
+    ...words.filter((w, i) => !isName(w, i)),
+  ];
 }
 
-function useSettled(text: string): string {
-  const [settled, setSettled] = useState(text);
-  useEffect(() => {
-    const timer = setTimeout(() => setSettled(text), TYPING_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
-  return settled;
+/** Offers a condition on each service whose name contains the word that is being typed. */
+function useServices(word: string): Suggestion[] {
+  const { times } = useScope();
+  const isLongEnough = word.length >= SERVICE_WORD_LENGTH_MIN;
+  const { data: services = [] } = useQuery({
+    queryKey: ["suggested-services", times],
+    queryFn: async ({ signal }) =>
+      (await fieldValues({ name: "service", limit: SERVICES_READ, ...times }, signal)).values,
+    enabled: isLongEnough,
+    staleTime: FIELDS_STALE_MS,
+    retry: false,
+  });
+  if (!isLongEnough) return [];
+  return services
+    .filter(({ value }) => value.toLowerCase().includes(word.toLowerCase()))
+    .slice(0, VALUES_MAX)
+    .map(({ value, count }) => {
+      const label = condition("service", value);
+      return { label, text: `${label} `, about: count.toLocaleString("en") };
+    });
 }

@@ -11,7 +11,7 @@ import { formattedJson } from "../text/json";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { clockAt, offsetMinutes, parseInstant, type Zone } from "../time/instant";
-import { journeyIdOf } from "./message";
+import { journeyIdOf, withoutRows } from "./message";
 import { RecordLinks } from "./RecordLinks";
 
 interface RecordDetailProps {
@@ -52,7 +52,7 @@ export function RecordDetail({ record, words, zone, onFilter, isOnItsPage }: Rec
         <span className="ml-auto flex items-center text-sm text-muted">
           Copy message <CopyButton text={message} label="Copy message" />
           <span className="ml-2">Copy JSON</span>{" "}
-          <CopyButton text={jsonText(record, 2)} label="Copy JSON" />
+          <CopyButton text={jsonText(withoutRows(record), 2)} label="Copy JSON" />
         </span>
       </div>
       <div className="max-h-96 overflow-y-auto rounded-md border border-line bg-surface px-3 py-2 font-mono text-sm">

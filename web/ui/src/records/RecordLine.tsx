@@ -6,13 +6,12 @@ import { ServiceName } from "../components/Tags";
 import { useScope } from "../scope/ScopeProvider";
 import { TimeCell } from "../time/TimeCell";
 import "./line.css";
-import { MadeFields, Message, RecordLevel } from "./RecordMessage";
+import { Message, RecordLevel } from "./RecordMessage";
 
 interface RecordLineProps {
   record: LogOrSpan;
+  /** Words to mark beside those that the server has marked. */
   words?: readonly string[];
-  /** The fields that steps of the query make. */
-  fields?: readonly string[];
   /** The colour of a highlighted line. */
   color?: string | undefined;
   /** Whether the page is about this record. */
@@ -25,8 +24,10 @@ interface RecordLineProps {
   onFocus?: () => void;
 }
 
+const NO_WORDS: readonly string[] = [];
+
 export function RecordLine(props: RecordLineProps) {
-  const { record, words = [], fields = [], color, wrap = false, isOpen, onToggle } = props;
+  const { record, words = NO_WORDS, color, wrap = false, isOpen, onToggle } = props;
   const { zone } = useScope();
   return (
     // The button inside is the way of the keyboard; the whole row is that of the mouse.
@@ -57,7 +58,6 @@ export function RecordLine(props: RecordLineProps) {
         <RecordLevel record={record} />
       </span>
       <span className="record-line-message">
-        <MadeFields record={record} names={fields} />
         <Message record={record} words={words} wrap={wrap} />
       </span>
     </div>

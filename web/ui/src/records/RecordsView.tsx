@@ -10,6 +10,7 @@ import { LoadingRows } from "../design/Loading";
 import { loadNextPage, NextPage } from "../design/NextPage";
 import { EarlierResults } from "../query/EarlierResults";
 import { Nothing } from "../explore/Nothing";
+import { Suggestions } from "../explore/Suggestions";
 import { levelOf } from "../level";
 import type { Query } from "../query/described";
 import { recordsPart } from "../query/edit";
@@ -33,6 +34,8 @@ interface RecordsViewProps {
   columns: readonly string[];
   wrap: boolean;
   placeKey: string;
+  /** Whether looser queries are offered below the list. */
+  suggests?: boolean;
   onOrder: (order: Order) => void;
   onFilter: Filter;
   /** A remark above the records. */
@@ -45,6 +48,7 @@ export function RecordsView({
   columns,
   wrap,
   placeKey,
+  suggests = false,
   onOrder,
   onFilter,
   children,
@@ -53,16 +57,18 @@ export function RecordsView({
   const found = useRecords(query, order, columns);
   const { words } = query;
   const { sorting, onSort } = useSorting(query, columns, order, onOrder);
-  const shown = useColumns(columns, query, wrap, found.records);
+  const shown = useColumns(columns, wrap, found.records);
   if (found.error && found.records.length === 0)
     return <QueryFailure text={recordsPart(query)} error={found.error} retry={found.retry} />;
-  if (found.pending) return <LoadingRows />;
-  if (found.records.length === 0) return <Nothing what="records" />;
+  if (found.pending || (found.stale && found.records.length === 0)) return <LoadingRows />;
+  const isAnswered = !found.paging.isFetching;
+  if (found.records.length === 0)
+    return <Nothing what="records" answer={found} isAnswered={isAnswered} />;
   return (
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={found.stale}>
       <EarlierResults isShown={found.stale} />
       {children}
-      <Notes notes={found.notes} />
+      <Notes remarks={found.remarks} />
       <DataTable
         label="Records"
         columns={shown}
@@ -77,7 +83,7 @@ export function RecordsView({
         detail={(record) => (
           <RecordDetail record={record} words={words} zone={zone} onFilter={onFilter} />
         )}
-        narrow={(record) => <NarrowRecord record={record} words={words} columns={columns} />}
+        narrow={(record) => <NarrowRecord record={record} columns={columns} />}
         onEnd={() => loadNextPage(found.paging)}
         footer={
           <div className="inline-flex flex-wrap items-center justify-center gap-x-3">
@@ -88,6 +94,7 @@ export function RecordsView({
           </div>
         }
       />
+      {suggests && <Suggestions isAnswered={isAnswered} shown={found.remarks} />}
     </div>
   );
 }
@@ -117,12 +124,7 @@ function endOf({ cut, records }: Found): string {
   return cut ? `The first ${count} in this order` : `${count} · End of results`;
 }
 
-function useColumns(
-  names: readonly string[],
-  { words }: Query,
-  wrap: boolean,
-  records: readonly LogOrSpan[],
-) {
+function useColumns(names: readonly string[], wrap: boolean, records: readonly LogOrSpan[]) {
   const { zone } = useScope();
   // A level is coloured only where others stand beside it: where all is red, red says nothing.
   const allBad = records.length > 0 && records.every((record) => levelOf(record) === "error");
@@ -146,10 +148,10 @@ function useColumns(
       id: "message",
       title: "Message",
       width: "minmax(40%, 1fr)",
-      cell: (record) => <Message record={record} words={words} wrap={wrap} loud={!allBad} />,
+      cell: (record) => <Message record={record} columns={names} wrap={wrap} loud={!allBad} />,
     };
     return [time, ...own, message];
-  }, [names, records, words, wrap, zone, allBad, width]);
+  }, [names, records, wrap, zone, allBad, width]);
 }
 
 /** The fields that are drawn with their colours. */
@@ -170,11 +172,10 @@ const BUILT_IN = new Map<string, Omit<Column<LogOrSpan>, "id">>([
 
 interface NarrowRecordProps {
   record: LogOrSpan;
-  words: readonly string[];
   columns: readonly string[];
 }
 
-function NarrowRecord({ record, words, columns }: NarrowRecordProps) {
+function NarrowRecord({ record, columns }: NarrowRecordProps) {
   const { zone } = useScope();
   const level = levelOf(record);
   return (
@@ -184,9 +185,7 @@ function NarrowRecord({ record, words, columns }: NarrowRecordProps) {
         <ServiceName name={record.service ?? ""} className="min-w-0" />
         {level !== "none" && <LevelWord level={level} />}
       </div>
-      <div className="truncate text-sm">
-        <Message record={record} words={words} />
-      </div>
+      <Message record={record} columns={columns} />
       <FieldPairs row={record} names={columns.filter((name) => !BUILT_IN.has(name))} />
     </div>
   );

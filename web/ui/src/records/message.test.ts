@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { LogOrSpan } from "../api";
 import { LOG } from "../api/samples";
-import { reasonOf, shortMessage } from "./message";
+import { shortMessage, withoutRows } from "./message";
 
 const log = (body: string, more: Partial<LogOrSpan> = {}): LogOrSpan => ({
   ...LOG,
@@ -14,17 +14,10 @@ it("shows a message as the server has shortened it", () => {
   expect(shortMessage(log("12 items reserved"))).toBe("12 items reserved");
 });
 
-it("says why a span failed", () => {
-  const events = [
-    {
-      timestamp: LOG.timestamp,
-      name: "exception",
-      attributes: { "exception.message": "declined" },
-    },
-  ];
-  expect(reasonOf({ ...log(""), kind: "span", status: "error", events })).toBe("declined");
-  expect(
-    reasonOf({ ...log(""), kind: "span", status: "error", status_message: "402", events }),
-  ).toBe("402");
-  expect(reasonOf(log("fine"))).toBe("");
+it("copies a record without its rows, and with an attribute of that name", () => {
+  const row = { message: ["a"], pairs: [] };
+  const event = { timestamp: LOG.timestamp, name: "retry", attributes: { row: 7 } };
+  const stored = log("a", { attributes: { row: 1 }, events: [event] });
+  const listed = { ...stored, row, events: [{ ...event, row }] };
+  expect(withoutRows({ span: listed, logs: [listed] })).toEqual({ span: stored, logs: [stored] });
 });

@@ -1,8 +1,6 @@
-// What a row says of a record: the message without what other columns already show, and the reason
-// of an error.
+// What a row says of a record, as text.
 
-import type { LogOrSpan } from "../api";
-import { levelOf } from "../level";
+import type { LogOrSpan, Row, SpanEvent } from "../api";
 import { messageOf, valueText } from "../text/value";
 
 /** The id that opens the record's journey. */
@@ -15,24 +13,38 @@ export function shortMessage(record: LogOrSpan): string {
   return record.label ?? record.short_body ?? messageOf(record);
 }
 
-/** Why a record is an error, where its message does not say so. */
-export function reasonOf(record: LogOrSpan): string {
-  if (record.status_message) return record.status_message;
-  if (levelOf(record) !== "error") return "";
-  const exception = record.events?.find(
-    (event) => event.attributes?.["exception.message"] !== undefined,
+/** Returns the row that the server has made. Without one, a row has only the message. */
+export function rowOf(record: LogOrSpan | SpanEvent): Row {
+  return (
+    record.row ?? { message: ["kind" in record ? shortMessage(record) : record.name], pairs: [] }
   );
-  return valueText(
-    exception?.attributes?.["exception.message"] ?? record.attributes?.["exception.message"],
+}
+
+/** Returns all of a row as one text. `note` follows the message. */
+export function lineOf({ message, pairs }: Row, note = ""): string {
+  const texts = pairs.map(({ key, value }) => `${key}=${value.join("")}`);
+  return [message.join("") + note, ...texts].join(" ");
+}
+
+/** Returns the error that the row of a record names. */
+export function errorOfRow({ row }: LogOrSpan): string {
+  return row?.pairs.find(({ kind }) => kind === "error")?.value.join("") ?? "";
+}
+
+/** The fields that hold the records and events of a record or of a journey's node. */
+const NESTED = new Set(["span", "logs", "events"]);
+
+/** Returns a record or a node as it is stored. Rows are only for lists. */
+export function withoutRows(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutRows);
+  if (typeof value !== "object" || value === null) return value;
+  const fields = Object.entries(value).filter(([key]) => key !== "row");
+  return Object.fromEntries(
+    fields.map(([key, field]) => [key, NESTED.has(key) ? withoutRows(field) : field]),
   );
 }
 
 /** A field that the server was asked for by its name, as text. */
 export function fieldOf({ fields }: Pick<LogOrSpan, "fields">, name: string): string {
   return fields && Object.hasOwn(fields, name) ? valueText(fields[name] ?? undefined) : "";
-}
-
-/** A field that a step of the query made, as text. */
-export function madeField(record: LogOrSpan, name: string): string {
-  return valueText(record.attributes?.[name] ?? undefined);
 }

@@ -7,6 +7,7 @@ import {
   type ApiError,
   type Completeness,
   type LogOrSpan,
+  type Remark,
   type SearchAnswer,
 } from "../api";
 import { usePages } from "../api/usePages";
@@ -24,7 +25,7 @@ export interface Found {
   keyOf: (record: LogOrSpan) => string;
   completeness: Completeness | null;
   /** What the server says about the query. */
-  notes: readonly string[];
+  remarks: readonly Remark[];
   pending: boolean;
   /** The records are those of the query before. */
   stale: boolean;
@@ -62,7 +63,7 @@ export function useRecords(
     records: useMemo(() => [...keys.keys()], [keys]),
     keyOf: (record) => keys.get(record) ?? "",
     completeness: completenessOfPages(pages ?? []),
-    notes: pages?.[0]?.notes ?? [],
+    remarks: pages?.[0]?.remarks ?? [],
     pending: query.isPending || isSearching,
     stale: query.isPlaceholderData,
     paging: query,

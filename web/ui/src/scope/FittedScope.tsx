@@ -10,9 +10,14 @@ import { InScope, useScope } from "./ScopeProvider";
 
 /** Returns the time range for charts. A range with a chosen end stays as it is. */
 export function useFittedTimes(): ResolvedRange {
+  return useFit().times;
+}
+
+/** The same, and whether the first record is known yet. */
+export function useFit(): { times: ResolvedRange; isKnown: boolean } {
   const { range, times, asOf } = useScope();
   const endsNow = range.to === "" && times.start !== undefined;
-  const { data: first } = useQuery({
+  const { data: first, isPending } = useQuery({
     // Older records can arrive at any time, so each refresh asks again.
     queryKey: ["first-record", asOf],
     queryFn: async ({ signal }) => {
@@ -23,7 +28,8 @@ export function useFittedTimes(): ResolvedRange {
     placeholderData: keepPreviousData,
     retry: false,
   });
-  return useMemo(() => (endsNow ? fitted(times, first) : times), [endsNow, times, first]);
+  const own = useMemo(() => (endsNow ? fitted(times, first) : times), [endsNow, times, first]);
+  return { times: own, isKnown: !endsNow || !isPending };
 }
 
 /** Gives the charts within it that time range. */

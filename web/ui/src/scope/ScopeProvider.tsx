@@ -3,15 +3,7 @@
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
-import {
-  createContext,
-  useCallback,
-  useContext,
-  useEffect,
-  useMemo,
-  useRef,
-  useState,
-} from "react";
+import { createContext, useCallback, useContext, useEffect, useMemo, useRef } from "react";
 import type { ReactNode } from "react";
 import { describing, undescribed, type Query } from "../query/described";
 import type { Zone } from "../time/instant";
@@ -19,6 +11,7 @@ import { resolveRange, type ResolvedRange, type TimeRange } from "../time/range"
 import { useZone } from "../time/useZone";
 import { carryOver } from "./carryOver";
 import { rangeOf, rememberRange, type ScopeSearch } from "./scope";
+import { usePinnedTime } from "./usePinnedTime";
 
 export interface Scope {
   q: string;
@@ -33,6 +26,8 @@ export interface Scope {
   /** When relative times were pinned, in milliseconds since the epoch. */
   asOf: number;
   refresh: () => void;
+  /** Lets the next address begin at its own moment. The page before it is not loaded again. */
+  moveOnArrival: () => void;
   /** Changes the address of this page. */
   go: (change: ScopeSearch & Record<string, string | undefined>) => void;
 }
@@ -43,15 +38,13 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
   const address: ScopeSearch = useSearch({ strict: false });
   const zone = useZone();
   const navigate = useNavigate();
-  const [pinned, setPinned] = useState({ range: "", asOf: Date.now() });
   // Pages without a scope keep that of the page before, for the way back.
   const last = useRef<ScopeSearch>({});
   const own = address.from !== undefined || address.to !== undefined;
   const { q = "", from = "", to = "", tz = "" } = own ? address : { ...last.current, ...address };
   const described = useQuery(describing(q)).data;
   const query = useMemo(() => described ?? undescribed(q), [described, q]);
-  const { asOf } = pinned;
-  if (pinned.range !== `${from} ${to}`) setPinned({ range: `${from} ${to}`, asOf: Date.now() });
+  const { asOf, moveTo, moveOnArrival } = usePinnedTime(q, `${from} ${to}`);
   useEffect(() => {
     if (!own) return;
     last.current = { q, from, to };
@@ -69,8 +62,8 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
     });
     const now = Date.now();
     carryOver(client, at(current.asOf), at(now));
-    setPinned((before) => ({ ...before, asOf: now }));
-  }, [client]);
+    moveTo(now);
+  }, [client, moveTo]);
   const go = useCallback<Scope["go"]>(
     (change) => {
       const search = (before: ScopeSearch) => ({ ...before, ...change });
@@ -90,9 +83,10 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
       search: { ...(q && { q }), ...(from && { from }), ...(to && { to }), ...(tz && { tz }) },
       asOf,
       refresh,
+      moveOnArrival,
       go,
     };
-  }, [q, query, from, to, tz, zone, asOf, refresh, go]);
+  }, [q, query, from, to, tz, zone, asOf, refresh, moveOnArrival, go]);
   return <Context value={scope}>{children}</Context>;
 }
 

@@ -34,8 +34,8 @@ async function load(scoped: Scoped, { failed }: Counted, signal: AbortSignal) {
   const table = await aggregate({ ...scoped, q }, signal);
   const columns = { time: 0, groups: [], numbers: numbers.map((_, i) => i + 1) };
   // A chart is less exact than approximate percentiles.
-  const notes = table.notes?.filter((note) => !note.startsWith("the percentiles are approximate"));
-  return { course: timeSeriesOf(table, columns), notes };
+  const remarks = table.remarks?.filter(({ kind }) => kind !== "approximate");
+  return { course: timeSeriesOf(table, columns), remarks };
 }
 
 interface ServiceChartsProps {
@@ -63,7 +63,7 @@ function Charts({ q, counted }: ServiceChartsProps) {
   return (
     <div className="grid grid-cols-1 gap-4 lg:grid-cols-3">
       <div className="col-span-full empty:hidden">
-        <Notes notes={data?.notes} />
+        <Notes remarks={data?.remarks} />
       </div>
       <Chart {...COUNT} title={all} q={q} course={data?.course} empty={`No ${counted.noun}`} />
       <Chart {...FAILED} title={failed} q={q} course={data?.course} empty="No errors" />

@@ -44,7 +44,7 @@ function Services({ view }: { view: "table" | "map" }) {
   if (!data) return <LoadingRows />;
   return (
     <>
-      <Notes notes={data.notes} />
+      <Notes remarks={data.remarks} />
       <SilentServices names={data.silent} className="mx-4 my-2" />
       {data.ranked.length === 0 ? (
         <Nothing what="services" />

@@ -1,7 +1,7 @@
 // The services of the scope, as the server counts and ranks them. Every page takes the numbers of a
 // service from this one answer.
 
-import { servicesByChange, type Scoped, type ServiceSummary } from "../api";
+import { servicesByChange, type Remark, type Scoped, type ServiceSummary } from "../api";
 import { narrowable } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
@@ -11,7 +11,7 @@ export interface Services {
   ranked: ServiceSummary[];
   /** Those with records only in the time before. */
   silent: string[];
-  notes: string[];
+  remarks: Remark[];
 }
 
 function byAttention(a: ServiceSummary, b: ServiceSummary): number {
@@ -19,11 +19,11 @@ function byAttention(a: ServiceSummary, b: ServiceSummary): number {
 }
 
 async function load(scoped: Scoped, signal: AbortSignal): Promise<Services> {
-  const { services, silent = [], notes = [] } = await servicesByChange(scoped, signal);
+  const { services, silent = [], remarks = [] } = await servicesByChange(scoped, signal);
   return {
     ranked: services.toSorted(byAttention),
     silent: silent.map((service) => service.name),
-    notes,
+    remarks,
   };
 }
 
