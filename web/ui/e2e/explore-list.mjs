@@ -116,11 +116,7 @@ async function places(page) {
   await open(page, "batch");
   await list(page).getByText("batch 299 ").waitFor();
   await scrollTo(2_000, "batch 210 ");
-  await list(page)
-    .getByText("End of results")
-    .or(page.locator("[aria-rowcount='202']"))
-    .first()
-    .waitFor();
+  await page.locator("[aria-rowcount='202']").waitFor();
   await scrollTo(3_500, "batch 160 ");
   await type(page, "batch done");
   await list(page).getByText("batch 299 ").waitFor();
@@ -233,10 +229,10 @@ async function oneRound(page) {
     });
   };
 
-  await open(page, "env:production", {}, "overview");
+  await open(page, "version:1.0.0", { from: "1h" }, "overview");
   await page.getByRole("heading", { name: /^Recent/ }).waitFor();
-  // From Overview, and then on Explore: requests, spans, logs, the same again, and no match.
-  for (const q of ["service:shop", "declined", "timeout", "timeout", "nowhere"]) {
+  // From Overview, and then on Explore: requests, words in spans and logs, the same again, no match.
+  for (const q of ["service:shop", "env:production", "declined", "job", "job", "nowhere"]) {
     await box(page).fill(q);
     await settled();
     asked.length = 0;
@@ -252,9 +248,8 @@ async function oneRound(page) {
     assert.ok(round.length <= REQUESTS_MAX, all);
     assert.equal(new Set(questions).size, round.length, all);
     assert.equal(round.filter((one) => one.includes("/facets")).length, 1, all);
-    // The charts also ask for the first record of the store.
     assert.ok(
-      round.every((one) => one.includes(q) || one.includes("q=*&limit=1")),
+      round.every((one) => one.includes(q)),
       all,
     );
   }

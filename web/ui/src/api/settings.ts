@@ -10,6 +10,6 @@ export type FieldLink = UiSettings["links"][number];
 export const uiSettings = queryOptions({
   queryKey: ["ui-settings"],
   queryFn: ({ signal }) => get("/api/v1/ui-settings", {}, signal),
-  staleTime: 300_000,
+  staleTime: Infinity,
   retry: false,
 });

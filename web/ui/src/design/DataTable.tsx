@@ -51,7 +51,7 @@ const features = tableFeatures({
   sortFns: { basic: sortFn_basic },
 });
 const OVERSCAN = 10;
-const ROWS_BEFORE_END = 20;
+const ROWS_BEFORE_END = 10;
 const TOGGLE_WIDTH = "20px";
 
 export function DataTable<Row extends object>(props: DataTableProps<Row>) {
@@ -133,8 +133,10 @@ function Table<Row extends object>(
   });
   const items = virtual.getVirtualItems();
   // Only another list moves the view. Within one, the offset follows the view.
-  // oxlint-disable-next-line react/exhaustive-deps
-  useLayoutEffect(() => scroller.current?.scrollTo({ top: place.offset }), [placeKey]);
+  useLayoutEffect(() => {
+    if (scroller.current) scroller.current.scrollTop = place.offset;
+    // oxlint-disable-next-line react/exhaustive-deps
+  }, [placeKey]);
   useScrollAnchor(virtual, ids, placeKey);
   const last = virtual.range ? virtual.range.endIndex + OVERSCAN : -1;
   useEffect(() => {

@@ -1,10 +1,13 @@
 // Which requests, and what do they share? One query, several views of its matches.
 
+import { useQuery } from "@tanstack/react-query";
 import { useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useState } from "react";
+import { uiSettings } from "../api";
 import { CompareView } from "../compare/CompareView";
 import { DataLine } from "../components/Data";
 import { ListColumns } from "../components/Field";
+import { LoadingRows } from "../design/Loading";
 import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { addCondition, recordsPart, withoutTable } from "../query/edit";
@@ -35,12 +38,15 @@ const SORTS = [
 
 export function ExplorePage() {
   const { q, query } = useScope();
+  const settings = useQuery(uiSettings);
   if (useStoreIsEmpty())
     return (
       <Suspense>
         <Welcome />
       </Suspense>
     );
+  // The settings name columns, so a list that began without them would be asked for twice.
+  if (!settings.isFetched) return <LoadingRows />;
   return query.error ? <QueryProblem text={q} {...query.error} /> : <Results />;
 }
 

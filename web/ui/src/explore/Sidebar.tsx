@@ -30,6 +30,8 @@ const TITLES = new Map([
   ["needle.status", "span status"],
   ["attr.status", "status"],
 ]);
+/** `body` is the message, and the three fields above stand for `status`. */
+const UNLISTED = new Set(["body", "status"]);
 const STORAGE_KEY = "needle.facets";
 /** The server takes no more names. */
 const NAMES_MAX = 32;
@@ -169,9 +171,9 @@ function entriesOf({ fields, facets, found, wanted }: Answers) {
   const matchesOf = new Map(found.map((facet) => [facet.name, facet]));
   const usual = USUAL_FIELDS.filter((name) => facetOf.has(name));
 
-  // `body` is the message, and the server separates names with commas.
+  // The server separates names with commas.
   const others = [...counts.keys(), ...facetOf.keys(), ...matchesOf.keys()]
-    .filter((name) => name !== "body" && !name.includes(","))
+    .filter((name) => !UNLISTED.has(name) && !name.includes(","))
     .toSorted((a, b) => a.localeCompare(b, "en"));
   return [...new Set([...usual, ...others])]
     .filter((name) => hasText(name, wanted) || matchesOf.has(name))

@@ -5,7 +5,8 @@ import { usePages } from "../api/usePages";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
-const PAGE_JOURNEYS = 30;
+/** More than a screen shows, so that a search needs no second page. */
+const PAGE_JOURNEYS = 60;
 
 export type FoundJourneys = ReturnType<typeof usePagesOf>;
 

@@ -1,5 +1,6 @@
 // Which view of Explore shows a query.
 
+import type { QueryTerm } from "../api";
 import type { Query } from "./described";
 
 type View = "chart" | "patterns" | "records" | "journeys";
@@ -26,13 +27,21 @@ function viewOfSteps(query: Query): View | null {
   return changesRecords ? "records" : null;
 }
 
-/** A regular expression or a word with a star is not among the words, but has no field either. */
-function searchesText({ words, tokens, clauses, text }: Query): boolean {
-  const isText = ({ start }: { start: number }) =>
-    text[start] !== "*" &&
-    tokens.some((token) => token.start === start && ["word", "text", "regex"].includes(token.kind));
-  return (
-    words.length > 0 ||
-    (clauses[0]?.terms.some((term) => term.field === null && isText(term)) ?? false)
+/** These fields are searched like the line itself. */
+const TEXT_FIELDS = new Set(["*", "body", "message", "msg"]);
+
+/** Returns whether the filter asks for a word, a phrase or a regular expression. */
+function searchesText({ words, tokens, clauses, typed }: Query): boolean {
+  const texts = tokens.filter(
+    ({ kind, start, end }, i) =>
+      ["word", "text", "regex"].includes(kind) &&
+      tokens[i - 1]?.kind !== "operator" &&
+      typed.slice(start, end) !== "*",
   );
+  const isText = ({ field, start, end }: QueryTerm) =>
+    field === null
+      ? texts.some((token) => token.start >= start && token.end <= end)
+      : TEXT_FIELDS.has(field);
+  const terms = clauses[0]?.terms ?? [];
+  return words.length > 0 || terms.some((term) => !term.negated && isText(term));
 }

@@ -20,7 +20,14 @@ export function useFit(): { times: ResolvedRange; isKnown: boolean } {
   const { data: first, isPending } = useQuery({
     // Older records can arrive at any time, so each refresh asks again.
     queryKey: ["first-record", asOf],
-    queryFn: async ({ signal }) => {
+    queryFn: async ({ client, signal }) => {
+      // A record before the range settles that there is nothing to fit.
+      const known = client.getQueriesData<string | null>({ queryKey: ["first-record"] });
+      const older = known.find(
+        ([, time]) => time && Date.parse(time) < Date.parse(times.start ?? ""),
+      );
+      if (older) return older[1];
+
       const { records } = await search({ q: "*", order: "asc", limit: 1 }, signal);
       return records[0]?.timestamp ?? null;
     },

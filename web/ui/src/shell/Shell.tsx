@@ -1,7 +1,9 @@
 // The frame of every page: one scope, and the pages that answer for it.
 
+import { usePrefetchQuery } from "@tanstack/react-query";
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useState } from "react";
+import { uiSettings } from "../api";
 import { Boundary } from "../design/Boundary";
 import { Logo } from "../design/Icon";
 import { useNarrow } from "../design/useMedia";
@@ -22,6 +24,7 @@ import { Unreachable } from "./Unreachable";
 const HelpDialog = lazy(() => import("./HelpDialog"));
 
 export function Shell() {
+  usePrefetchQuery(uiSettings);
   return (
     <ScopeProvider>
       <Frame />
