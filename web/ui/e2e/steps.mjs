@@ -106,7 +106,7 @@ try {
     await hasQuery(page, `${batch} scan ${steps} | where table:carts`);
     await shows(page, "Records", "ms", ["20", "9"]);
     await page
-      .getByRole("region", { name: "service" })
+      .getByRole("group", { name: "service", exact: true })
       .getByRole("button", { name: "shop", exact: true })
       .click();
     await hasQuery(page, `${batch} scan service:shop ${steps} | where table:carts`);

@@ -2,15 +2,16 @@
 
 import { address, get, type Scoped, type Times } from "./http";
 import { OR_PART } from "./partial";
-import type { AnswerOf, ParametersOf, Schemas } from "./schema";
+import type { ParametersOf, Schemas } from "./schema";
 
 export type Attributes = Schemas["Attributes"];
 export type SpanEvent = Schemas["Event"];
 export type LogOrSpan = Schemas["Record"];
-export type Row = NonNullable<LogOrSpan["row"]>;
-export type Remark = NonNullable<SearchAnswer["remarks"]>[number];
-export type FacetsAnswer = AnswerOf<"get", "/api/v1/facets">;
-export type Facet = FacetsAnswer["facets"][number];
+export type Row = Schemas["Row"];
+export type Remark = Schemas["Remark"];
+export type SuggestedSearch = Schemas["SuggestedSearch"];
+export type FacetsAnswer = Schemas["FacetsAnswer"];
+export type Facet = Schemas["Facet"];
 export type Completeness = Schemas["Completeness"];
 export type SearchAnswer = Schemas["SearchAnswer"];
 export type HistogramGroup = Schemas["HistogramGroup"];

@@ -1,7 +1,7 @@
 // What looser searches find. They run after the list has its answer, and once for each search.
 
 import { useQuery } from "@tanstack/react-query";
-import { suggestions, SUGGESTIONS_KEY, type Remark } from "../api";
+import { suggestions, SUGGESTIONS_KEY, type Remark, type SuggestedSearch } from "../api";
 import { ServiceName } from "../components/Tags";
 import { recordsPart, tablePart } from "../query/edit";
 import { RemarkText } from "../query/Notes";
@@ -55,7 +55,7 @@ export function useLooserSearch({
   return { remarks: found.data?.remarks ?? [], isPending: found.isPending, error: found.error };
 }
 
-export function Suggestion({ remark }: { remark: Remark }) {
+export function Suggestion({ remark }: { remark: SuggestedSearch }) {
   const { query, zone, go } = useScope();
   const ask = useAsk();
   const { start, end, example } = remark;

@@ -27,7 +27,7 @@ type Sentence = Pick<Remark, "text" | "query">;
 /** The query is a button where the sentence quotes it, or else after the sentence. */
 export function RemarkText({ remark, onRun }: { remark: Sentence; onRun: (q: string) => void }) {
   const { text, query } = remark;
-  if (query === undefined || query === null) return <Quoting text={text} />;
+  if (query === undefined) return <Quoting text={text} />;
   const quoted = `\`${query}\``;
   const at = text.lastIndexOf(quoted);
   return (
