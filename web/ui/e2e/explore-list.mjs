@@ -212,7 +212,8 @@ const REQUESTS_MAX = 10;
 async function oneRound(page) {
   const asked = [];
   let pending = 0;
-  const isCounted = (request) => /\/api\/v1\/(?!status)/.test(request.url());
+  // The status is polled, and the box asks for fields while it is typed in.
+  const isCounted = (request) => /\/api\/v1\/(?!status|fields)/.test(request.url());
   page.on("request", (request) => {
     if (!isCounted(request)) return;
     asked.push(new URL(request.url()));
@@ -242,7 +243,10 @@ async function oneRound(page) {
     );
     await settled();
 
-    const round = asked.map((url) => decodeURIComponent(url.pathname + url.search));
+    const isTyping = (url) => Number(url.searchParams.get("position")) > 0;
+    const round = asked
+      .filter((url) => !isTyping(url))
+      .map((url) => decodeURIComponent(url.pathname + url.search));
     const all = `${q}:\n${round.join("\n")}`;
     const questions = round.map((one) => one.replaceAll(/&(start|end)=[^&]*/g, ""));
     assert.ok(round.length <= REQUESTS_MAX, all);

@@ -57,7 +57,7 @@ async function linesWithoutIds(page) {
   await button(page, "Show them").click();
   await tab(page, "Records 400").waitFor();
   await open(page, "cron-b");
-  await button(page, "pod:cron-b").click();
+  await button(page, "k8s.pod.name:cron-b").click();
   await tab(page, "Records 40").waitFor();
 
   await open(page, "service:cron");

@@ -128,13 +128,13 @@ try {
       .waitFor();
   });
 
-  await onPage("an empty search offers the search in every value", async (page) => {
+  await onPage("an empty search offers the field that has the text", async (page) => {
     const peer = `peer${randomBytes(4).toString("hex")}`;
     await fetch(`${base}/api/v1/logs?attr.peer=${peer}`, { method: "POST", body: "no answer" });
     await open(page, peer);
     await page
       .getByRole("status")
-      .getByRole("button", { name: `*:${peer}` })
+      .getByRole("button", { name: `peer:${peer}` })
       .click();
     await page.getByRole("table", { name: "Records" }).getByText("no answer").waitFor();
   });

@@ -12,6 +12,7 @@ import {
   type MarkedText,
   type Parts,
 } from "../text/excerpt";
+import { isErrorPair } from "./message";
 
 export interface ShownPair {
   key: Parts;
@@ -52,7 +53,10 @@ const OTHER_PAIR_COLUMNS_MIN = 6;
 
 export function fitRow(row: Row, { room, words = [], columns = [] }: FitOptions): FittedRow {
   const message = markedText(row.message, words);
-  const pairs = row.pairs.map((pair) => markedPair(pair, words));
+  // A column shows its key and its value, but no marks.
+  const pairs = row.pairs
+    .map((pair) => markedPair(pair, words))
+    .filter(({ key, value }) => value.marks.length > 0 || !columns.includes(key.text));
   const reasons = pairs.filter((pair) => pair.isError || isMarked(pair));
 
   // Find the most context with which all of these fit.
@@ -70,7 +74,7 @@ export function fitRow(row: Row, { room, words = [], columns = [] }: FitOptions)
   let left = room - widthOf(fitted);
   for (const pair of pairs) {
     if (left < OTHER_PAIR_COLUMNS_MIN) break;
-    if (pair.isError || isMarked(pair) || columns.includes(pair.key.text)) continue;
+    if (pair.isError || isMarked(pair)) continue;
     const key = excerpt(pair.key, OTHER_VALUE_LENGTH_MAX, 0);
     const shown = { key, value: excerpt(pair.value, OTHER_VALUE_LENGTH_MAX, 0), isError: false };
     others.push(shown);
@@ -79,12 +83,13 @@ export function fitRow(row: Row, { room, words = [], columns = [] }: FitOptions)
   return { ...fitted, others };
 }
 
-function markedPair({ key, value, kind }: Row["pairs"][number], words: readonly string[]): Pair {
+function markedPair(pair: Row["pairs"][number], words: readonly string[]): Pair {
+  const { key, value, kind } = pair;
   const matchedByKey = kind === "match" && !value.some((part, i) => i % 2 === 1 && part !== "");
   return {
     key: markedText(matchedByKey ? ["", key] : [key], words),
     value: markedText(value, words),
-    isError: kind === "error",
+    isError: isErrorPair(pair),
   };
 }
 

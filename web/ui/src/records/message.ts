@@ -26,9 +26,14 @@ export function lineOf({ message, pairs }: Row, note = ""): string {
   return [message.join("") + note, ...texts].join(" ");
 }
 
+/** Returns whether a pair is the error of its record. One that has matched is known by its key. */
+export function isErrorPair({ kind, key }: Row["pairs"][number]): boolean {
+  return kind === "error" || (kind === "match" && key === "error");
+}
+
 /** Returns the error that the row of a record names. */
 export function errorOfRow({ row }: LogOrSpan): string {
-  return row?.pairs.find(({ kind }) => kind === "error")?.value.join("") ?? "";
+  return row?.pairs.find(isErrorPair)?.value.join("") ?? "";
 }
 
 /** The fields that hold the records and events of a record or of a journey's node. */
