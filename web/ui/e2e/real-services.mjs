@@ -210,7 +210,7 @@ async function pastedTexts(page, open) {
       await offer.waitFor();
       if (text === POSTGRES) await assertUsable(page, "suggestion");
       await visitor(page).settled();
-      assert.doesNotMatch(await empty.innerText(), /any other time|add \*/);
+      assert.doesNotMatch(await empty.innerText(), /no record matches/);
       await offer.click();
       await page.waitForURL((url) => url.searchParams.get("q") !== text);
     }

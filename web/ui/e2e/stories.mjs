@@ -318,7 +318,7 @@ try {
       table.evaluate((element) => (element.scrollTo(0, 900), element.scrollTop > 800)),
     );
     // In the middle of what is seen there, once it is drawn.
-    const link = table.locator('[data-index="34"]').getByRole("link").first();
+    const link = table.locator('[data-index="44"]').getByRole("link").first();
     const name = await link.getAttribute("href");
     await link.click();
     await tree(page).waitFor();

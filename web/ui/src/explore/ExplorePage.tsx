@@ -12,7 +12,7 @@ import { Notice } from "../design/Notice";
 import { Segments } from "../design/Segments";
 import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { QueryProblem } from "../query/QueryProblem";
-import { viewFor } from "../query/view";
+import { chosenView, viewFor } from "../query/view";
 import { RecordsView } from "../records/RecordsView";
 import { FittedScope } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
@@ -54,7 +54,7 @@ export function ExplorePage() {
 function useShown() {
   const address = useSearch({ from: "/explore" });
   const { query, search } = useScope();
-  const chosen = VIEWS.find((one) => one.value === address.view)?.value;
+  const chosen = VIEWS.find((one) => one.value === chosenView(address))?.value;
   const wanted = chosen ?? viewFor(query);
   const sort = address.sort === "slowest" ? "slowest" : "newest";
   const recordColumns = useColumnChoice("records");

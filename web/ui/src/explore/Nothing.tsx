@@ -23,7 +23,10 @@ export function Nothing({ what, despite, answer, isAnswered = true }: NothingPro
   const { range, times, zone } = useScope();
   const looser = useLooserSearch({ isAnswered, isEmpty: true });
   const all = [...(answer?.remarks ?? []), ...looser.remarks];
-  const remarks = [...new Map(all.map((remark) => [remark.text, remark])).values()];
+  const distinct = [...new Map(all.map((remark) => [remark.text, remark])).values()];
+  const remarks = distinct.toSorted(
+    (a, b) => Number(b.kind === "looser") - Number(a.kind === "looser"),
+  );
 
   const isCut = answer?.completeness?.state === "partial";
   const isLimited = times.start !== undefined || times.end !== undefined;

@@ -62,7 +62,7 @@ export function Suggestion({ remark }: { remark: SuggestedSearch }) {
   // The server was asked about the records, so the steps that make a table of them are added again.
   const run = (q: string) => void ask(`${q} ${tablePart(query)}`.trim());
   return (
-    <div role="status" className="space-y-1 wrap-anywhere">
+    <div role="status" className="@container space-y-1 wrap-anywhere">
       <p>
         <RemarkText remark={remark} onRun={run} />{" "}
         {start && end && (
@@ -72,10 +72,10 @@ export function Suggestion({ remark }: { remark: SuggestedSearch }) {
         )}
       </p>
       {example && (
-        <div className="flex items-center gap-x-3 rounded-md border border-line bg-surface px-2 py-1 text-xs text-text max-sm:flex-wrap">
+        <div className="flex items-center gap-x-3 rounded-md border border-line bg-surface px-2 py-1 text-xs text-text @max-2xl:flex-wrap">
           <TimeCell time={example.timestamp} zone={zone} />
           <ServiceName name={example.service} className="max-w-32" />
-          <span className="min-w-0 flex-1 max-sm:basis-full">
+          <span className="min-w-0 flex-1 @max-2xl:basis-full">
             <Message record={example} />
           </span>
         </div>

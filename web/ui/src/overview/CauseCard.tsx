@@ -97,7 +97,12 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
         )}
         <Link
           to="/explore"
-          search={{ ...during, q: cause.query, ...(isSlow ? { sort: "slowest" } : {}) }}
+          search={{
+            ...during,
+            q: cause.query,
+            ...(cause.has_ids && { view: "journeys" }),
+            ...(isSlow ? { sort: "slowest" } : {}),
+          }}
           className="button"
         >
           {RECORDS_LINK[cause.kind][cause.has_ids ? 0 : 1]}

@@ -5,7 +5,7 @@ import { useRouter } from "@tanstack/react-router";
 import { SUGGESTIONS_KEY } from "../api";
 import { useScope } from "../scope/ScopeProvider";
 import { describing, undescribed, type Query } from "./described";
-import { keepsView } from "./view";
+import { chosenView, keepsView } from "./view";
 
 /** These pages show any query. */
 const SHOWS_QUERIES = /^\/(live|explore|errors|boards\/.+)$/;
@@ -23,8 +23,8 @@ function useChange() {
   const router = useRouter();
   return (next: Query) => {
     const { pathname, search } = router.state.location;
-    const resetsView = pathname === "/explore" && !keepsView(search.view, query, next);
-    return { q: next.typed, pick: "", of: "", ...(resetsView && { view: "" }) };
+    const resetsView = pathname === "/explore" && !keepsView(chosenView(search), query, next);
+    return { q: next.typed, pick: "", of: "", ...(resetsView && { view: "", sort: "", only: "" }) };
   };
 }
 

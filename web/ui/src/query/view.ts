@@ -11,6 +11,11 @@ export function viewFor(query: Query): View {
   return viewOfSteps(query) ?? (searchesText(query) ? "records" : "journeys");
 }
 
+/** Returns the view that an address asks for. Only requests have a `sort` or an `only`. */
+export function chosenView(address: { view?: string; sort?: string; only?: string }) {
+  return address.view ?? (address.sort || address.only ? "journeys" : undefined);
+}
+
 /** Returns whether the view that the reader has chosen for one query also suits the next. */
 export function keepsView(chosen: string | undefined, before: Query, next: Query): boolean {
   if (next.result !== "records") return false;

@@ -53,10 +53,12 @@ const OTHER_PAIR_COLUMNS_MIN = 6;
 
 export function fitRow(row: Row, { room, words = [], columns = [] }: FitOptions): FittedRow {
   const message = markedText(row.message, words);
+  const isColumn = (key: string) => columns.includes(key) || columns.includes(`attr.${key}`);
+
   // A column shows its key and its value, but no marks.
   const pairs = row.pairs
     .map((pair) => markedPair(pair, words))
-    .filter(({ key, value }) => value.marks.length > 0 || !columns.includes(key.text));
+    .filter(({ key, value }) => value.marks.length > 0 || !isColumn(key.text));
   const reasons = pairs.filter((pair) => pair.isError || isMarked(pair));
 
   // Find the most context with which all of these fit.
