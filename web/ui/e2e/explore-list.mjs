@@ -207,6 +207,14 @@ async function looserSearch(page) {
   await rows(page).first().waitFor();
 }
 
+async function labelInMenu(page) {
+  await open(page, "service:shop");
+  await page.getByRole("table", { name: "Journeys" }).getByRole("link").first().click();
+  await button(page, "Options").click();
+  await page.getByText("Adjust clock skew").click();
+  await page.waitForURL((url) => url.searchParams.get("corrected") === "true");
+}
+
 const REQUESTS_MAX = 10;
 
 async function oneRound(page) {
@@ -267,5 +275,6 @@ export async function listStories() {
   await onPage("list: columns sort and resize, rows copy, and a pattern is excluded", columns);
   await onPage("list: one service among 100 is found by a part of its name", oneServiceOfMany);
   await onPage("list: an empty one offers a looser query or another time", looserSearch);
+  await onPage("a click on the words of a checkbox in a menu sets it", labelInMenu);
   await onPage("list: a search makes one round of at most 10 requests", oneRound);
 }

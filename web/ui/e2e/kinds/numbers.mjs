@@ -151,6 +151,11 @@ export async function explore(page, scope) {
     ask("journeys/count", scope),
     ask("patterns", scope, { limit: "1" }),
   ]);
+  // Patterns are counted once their tab is opened.
+  await page.getByRole("tab", { name: "Patterns" }).click();
+  await page.getByRole("tab", { name: /^Patterns \d/ }).waitFor();
+  await page.goBack();
+  await page.getByRole("tab", { name: "Patterns", selected: false }).waitFor();
   const tabs = { Requests: requests, Records: count, Patterns: total };
   for (const [name, wanted] of Object.entries(tabs)) {
     const tab = page.getByRole("tab", { name }).locator(".tab-count");
