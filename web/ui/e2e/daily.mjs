@@ -225,7 +225,7 @@ async function phone(page) {
   await touch("touchStart", 20);
   await touch("touchMove", 120);
   await touch("touchEnd");
-  await button(page, "Zoom").waitFor();
+  await page.waitForURL((url) => url.searchParams.has("to"));
 
   await button(page, "More").click();
   await field(page, "Name of this search").fill(batch);

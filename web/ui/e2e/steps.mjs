@@ -143,7 +143,7 @@ try {
     "a table has a chart over time, and links to journeys",
     async (page) => {
       await open(page, `${batch} | count() as n by service every 1m fill`);
-      await page.getByRole("slider", { name: /Numbers over time/ }).waitFor();
+      await page.getByRole("slider", { name: /Counts over time/ }).waitFor();
       await open(page, `${batch} tier:gold | journeys`);
       await shows(page, "Rows", "logs", ["2"]);
       await assertFits(page, "journeys");

@@ -83,7 +83,18 @@ const exploreRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/explore",
   component: lazyPage(() => import("./explore/ExplorePage"), "ExplorePage"),
-  validateSearch: validated("view", "sort", "only", "order", "cols", "rcols", "wrap", "of", "pick"),
+  validateSearch: validated(
+    "view",
+    "every",
+    "sort",
+    "only",
+    "order",
+    "cols",
+    "rcols",
+    "wrap",
+    "of",
+    "pick",
+  ),
   beforeLoad: withRange,
 });
 

@@ -3,8 +3,9 @@
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { boards, isSame, NEW_BOARD, saveBoard, type Named, type Panel } from "../api";
+import { lacksBuckets } from "../charts/buckets";
 import { Icon } from "../design/Icon";
-import { tableRequest } from "../explore/table";
+import { followsRange, tableQuery } from "../explore/table";
 import { recordsPart } from "../query/edit";
 import { useScope, type Scope } from "../scope/ScopeProvider";
 import { RoleField, useRoleChoice } from "../session/RoleField";
@@ -31,7 +32,10 @@ export function AddToBoard({ view }: { view: string }) {
 function panelOf(scope: Scope, view: string): Panel {
   const records = recordsPart(scope.query);
   if (view === "patterns") return { title: "", query: `${records} | patterns`, show: "table" };
-  if (view === "chart") return { title: "", query: tableRequest(scope).q, show: "chart" };
+  if (view === "chart") {
+    const isTotals = lacksBuckets(scope.query) && !followsRange(scope);
+    return { title: "", query: tableQuery(scope), show: isTotals ? "table" : "chart" };
+  }
   return { title: "", query: records, show: view === "records" ? "table" : "chart" };
 }
 

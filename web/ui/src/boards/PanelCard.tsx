@@ -28,9 +28,10 @@ export function PanelCard({ panel, placeKey, actions }: PanelCardProps) {
     staleTime: Infinity,
   });
   const query = combined.data;
-  const scope = usePanelScope(query);
+  const scope = usePanelScope(query, panel.show === "chart");
   const title = visibleText(panel.title);
   const view = query?.result === "records" ? { view: "records" } : {};
+  const every = query?.result === "table" && scope?.hasAutoStep ? { every: "auto" } : {};
   return (
     <div
       role="group"
@@ -45,7 +46,7 @@ export function PanelCard({ panel, placeKey, actions }: PanelCardProps) {
         </h2>
         <Link
           to="/explore"
-          search={{ ...search, q: query?.typed ?? panel.query, ...view }}
+          search={{ ...search, q: query?.typed ?? panel.query, ...view, ...every }}
           className="icon-button"
           title="Open on Explore"
         >
@@ -67,7 +68,7 @@ export function PanelCard({ panel, placeKey, actions }: PanelCardProps) {
 }
 
 /** A panel that asks for another query opens it on Explore. Another time is for the whole board. */
-function usePanelScope(query: Query | undefined): Scope | undefined {
+function usePanelScope(query: Query | undefined, hasAutoStep: boolean): Scope | undefined {
   const page = useScope();
   const navigate = useNavigate();
   return useMemo(() => {
@@ -77,6 +78,6 @@ function usePanelScope(query: Query | undefined): Scope | undefined {
       if ("q" in change) void navigate({ to: "/explore", search: { ...search, ...change } });
       else page.go(change);
     };
-    return { ...page, q: query.typed, query, search, go };
-  }, [page, query, navigate]);
+    return { ...page, q: query.typed, query, hasAutoStep, search, go };
+  }, [page, query, hasAutoStep, navigate]);
 }

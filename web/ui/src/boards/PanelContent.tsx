@@ -2,17 +2,17 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
-import { aggregate, count, type Panel, type TableAnswer } from "../api";
+import { count, type Panel } from "../api";
 import { columnsOf, formatCell } from "../charts/numbers";
 import { zoomTo } from "../charts/Plot";
+import { TableCharts } from "../charts/TableCharts";
 import { VolumeChart } from "../charts/VolumeChart";
 import { DataLine } from "../components/Data";
 import { LoadingRows } from "../design/Loading";
 import { Failure } from "../design/Notice";
 import { AnswerTable } from "../explore/AnswerTable";
-import { Lines } from "../explore/ChartView";
 import { PatternsView } from "../explore/PatternsView";
-import { tableRequest } from "../explore/table";
+import { useTable, type Table } from "../explore/useTable";
 import { useVolume } from "../explore/useVolume";
 import { addCondition, recordsPart, withoutTable } from "../query/edit";
 import { Notes } from "../query/Notes";
@@ -105,25 +105,18 @@ function Latest({ placeKey }: { placeKey: string }) {
 }
 
 function Aggregated(props: ContentProps) {
-  const scope = useScope();
-  const request = tableRequest(scope);
-  const { data: answer, error } = useQuery({
-    queryKey: ["panel-table", request, scope.asOf],
-    queryFn: ({ signal }) => aggregate(request, signal),
-    retry: false,
-  });
-  if (!answer) return <Waiting error={error} />;
+  const { data: table, error } = useTable({ keepsPrevious: false });
+  if (!table) return <Waiting error={error} />;
   return (
     <>
-      <Notes notes={answer.notes} />
-      <Answer {...props} answer={answer} />
+      <Notes notes={table.answer.notes} />
+      <Answer {...props} {...table} />
     </>
   );
 }
 
 /** An answer that does not fit its form is a table, with the reason above it. */
-function Answer({ show, placeKey, answer }: ContentProps & { answer: TableAnswer }) {
-  const roles = useScope().query.columns;
+function Answer({ show, placeKey, answer, roles, buckets }: ContentProps & Table) {
   const { time, numbers } = columnsOf(answer, roles);
   const [first, second] = answer.rows;
   if (!first) return <p className="px-3 pb-3 text-sm text-muted">No matches in this time.</p>;
@@ -134,11 +127,10 @@ function Answer({ show, placeKey, answer }: ContentProps & { answer: TableAnswer
     ]);
     return <Figures figures={figures} />;
   }
-  if (show === "chart" && time >= 0 && numbers.length > 0) {
+  if (show === "chart" && buckets && time >= 0 && numbers.length > 0) {
     return (
       <div className="px-3 pb-2">
-        <Lines answer={answer} roles={roles} ofDurations={false} />
-        <Lines answer={answer} roles={roles} ofDurations />
+        <TableCharts answer={answer} roles={roles} buckets={buckets} />
       </div>
     );
   }
@@ -146,7 +138,7 @@ function Answer({ show, placeKey, answer }: ContentProps & { answer: TableAnswer
     table: null,
     number: `A number needs one row, and this query gives ${counted(answer.rows.length, "row")}. Remove “by” and “every”.`,
     chart:
-      time < 0
+      !buckets || time < 0
         ? "A chart needs times: add “every 1m” to the query."
         : "A chart needs numbers, and this answer has none.",
   };

@@ -71,6 +71,7 @@ export function LatencyChart(props: LatencyChartProps) {
         options={options}
         data={data}
         height={PLOT_HEIGHT}
+        step={width / 1000}
         boxes
         describe={describe}
         chosen={chosen}

@@ -18,9 +18,14 @@ export interface Chosen {
   high?: number;
 }
 
+const ROUNDED_SECONDS_MIN = 20;
+
 /** The time range of a chosen part, as the address holds it. */
 export function zoomTo({ from, until }: Chosen): { from: string; to: string } {
-  const iso = (seconds: number) => new Date(Math.round(seconds * 1000)).toISOString();
+  // A hand is not exact to the millisecond, and whole seconds read better.
+  const unit = until - from > ROUNDED_SECONDS_MIN ? 1000 : 1;
+  const iso = (seconds: number) =>
+    new Date(Math.round((seconds * 1000) / unit) * unit).toISOString();
   return { from: iso(from), to: iso(until) };
 }
 
@@ -30,6 +35,10 @@ interface PlotProps {
   options: (color: (name: string) => string) => Omit<uPlot.Options, "width" | "height">;
   data: uPlot.AlignedData;
   height: number;
+  /** The width of a bucket in seconds. Each time of `data` is the start of one. */
+  step: number;
+  /** Whether the cursor means the nearest point, and not the bucket that it is in. */
+  hasPoints?: boolean;
   /** Whether a box can be chosen, not only a time. */
   boxes?: boolean;
   /** What the point below the cursor says. */
@@ -62,7 +71,7 @@ export function Plot(props: PlotProps) {
         aria-valuenow={at ?? Math.max(0, count - 1)}
         aria-valuetext={describe(at)}
         onKeyDown={(event) =>
-          plot.current && onPlotKey(event, plot.current, () => props.onChoose?.(null))
+          plot.current && onPlotKey(event, plot.current, props.step, () => props.onChoose?.(null))
         }
       />
       {area && <ReleaseMarks area={area} q={props.releasesOf} />}
@@ -98,11 +107,11 @@ function usePlot(props: PlotProps) {
         },
         hooks: {
           ...own.hooks,
-          draw: [...(own.hooks?.draw ?? []), (u) => setArea(areaOf(u))],
+          draw: [...(own.hooks?.draw ?? []), (u) => setArea(areaOf(u, latest.current.step))],
           setSelect: [(u) => latest.current.onChoose?.(chosenIn(u, boxes))],
           setCursor: [
             (u) => {
-              const index = u.cursor.idx ?? null;
+              const index = latest.current.hasPoints ? (u.cursor.idx ?? null) : bucketAt(u);
               setAt(index);
               latest.current.onHover?.(index);
             },
@@ -139,14 +148,21 @@ function useThemeRuns(): number {
   return runs;
 }
 
-function areaOf({ bbox, scales, data: [xs] }: uPlot): PlotArea {
+/** uPlot names the nearest time, which in the right half of a bar is the start of the next one. */
+function bucketAt(u: uPlot): number | null {
+  const { idx = null, left = 0 } = u.cursor;
+  if (idx === null) return null;
+  return idx > 0 && u.valToPos(u.data[0][idx] ?? 0, "x") > left ? idx - 1 : idx;
+}
+
+function areaOf({ bbox, scales }: uPlot, step: number): PlotArea {
   return {
     left: bbox.left / uPlot.pxRatio,
     width: bbox.width / uPlot.pxRatio,
     bottom: (bbox.top + bbox.height) / uPlot.pxRatio,
     from: scales["x"]?.min ?? 0,
     until: scales["x"]?.max ?? 0,
-    step: (xs[1] ?? 0) - (xs[0] ?? 0),
+    step,
   };
 }
 
@@ -170,7 +186,7 @@ function chosenIn(u: uPlot, boxes: boolean): Chosen | null {
 /** The ends of the choice by keys: where it began, and where the cursor is. */
 const anchors = new WeakMap<uPlot, number>();
 
-function onPlotKey(event: React.KeyboardEvent, u: uPlot, clear: () => void): void {
+function onPlotKey(event: React.KeyboardEvent, u: uPlot, step: number, clear: () => void): void {
   const xs = u.data[0];
   const steps: Record<string, number> = { ArrowLeft: -1, ArrowRight: 1, PageUp: -10, PageDown: 10 };
   const at = u.cursor.idx ?? xs.length - 1;
@@ -189,10 +205,10 @@ function onPlotKey(event: React.KeyboardEvent, u: uPlot, clear: () => void): voi
     const anchor = event.shiftKey ? (anchors.get(u) ?? at) : next;
     anchors.set(u, anchor);
     u.setCursor({ left: u.valToPos(xs[next] ?? 0, "x") + 1, top: u.over.clientHeight / 2 });
-    if (event.shiftKey) select(u, anchor, next, false);
+    if (event.shiftKey) select(u, anchor, next, step, false);
   } else if (event.key === "Enter") {
     event.preventDefault();
-    select(u, anchors.get(u) ?? at, at, true);
+    select(u, anchors.get(u) ?? at, at, step, true);
   } else if (event.key === "Escape" && u.select.width > 0) {
     event.preventDefault();
     event.stopPropagation();
@@ -202,10 +218,9 @@ function onPlotKey(event: React.KeyboardEvent, u: uPlot, clear: () => void): voi
   }
 }
 
-function select(u: uPlot, a: number, b: number, tell: boolean): void {
+function select(u: uPlot, a: number, b: number, step: number, tell: boolean): void {
   const xs = u.data[0];
-  const width = (xs[1] ?? 0) - (xs[0] ?? 0);
   const left = u.valToPos(xs[Math.min(a, b)] ?? 0, "x");
-  const right = u.valToPos((xs[Math.max(a, b)] ?? 0) + width, "x");
+  const right = u.valToPos((xs[Math.max(a, b)] ?? 0) + step, "x");
   u.setSelect({ left, top: 0, width: right - left, height: u.over.clientHeight }, tell);
 }

@@ -1,6 +1,6 @@
 // How many records there are over time, errors at the bottom where heights can be compared.
 
-import { useCallback, useMemo, useState } from "react";
+import { useCallback, useMemo, useState, type ReactNode } from "react";
 import uPlot from "uplot";
 import { counted } from "../text/counted";
 import type { Zone } from "../time/instant";
@@ -22,7 +22,8 @@ interface VolumeChartProps {
   range: [number, number] | null;
   zone: Zone;
   stale: boolean;
-  chosen?: Chosen | null;
+  /** What stands beside the number of records. */
+  children?: ReactNode;
   /** A panel has a title of its own, and more room. */
   inPanel?: boolean;
   onChoose: (chosen: Chosen | null) => void;
@@ -42,7 +43,7 @@ const COLORS: Record<Layer, string> = {
 const LEAST_SHARE = 2 / 90;
 
 export function VolumeChart(props: VolumeChartProps) {
-  const { bars, range, zone, stale, chosen, inPanel = false, onChoose } = props;
+  const { bars, range, zone, stale, children, inPanel = false, onChoose } = props;
   const [hovered, setHovered] = useState<number | null>(null);
   const data = useMemo(() => stacked(bars), [bars]);
   const options = useCallback(
@@ -83,6 +84,7 @@ export function VolumeChart(props: VolumeChartProps) {
         <span className="tabular-nums">
           {bar ? describeTimes(bar.from, bar.until, zone) : counted(bars.total, "record")}
         </span>
+        {children}
         <span className="ml-auto flex gap-3">
           {LAYERS.filter((layer) => totals[layer] > 0).map((layer) => (
             <span
@@ -100,8 +102,8 @@ export function VolumeChart(props: VolumeChartProps) {
         options={options}
         data={data}
         height={inPanel ? PANEL_PLOT_HEIGHT : PLOT_HEIGHT}
+        step={bars.widthNanos / 1e9}
         describe={describe}
-        chosen={chosen}
         onHover={setHovered}
         onChoose={onChoose}
       />

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import type { TableAnswer } from "../api";
 import { COMPLETE } from "../api/samples";
 import { columnsOf, formatCell, timeSeriesOf, wholeSteps } from "./numbers";
+import { stackedTops } from "./stacks";
 
 const answer = (columns: [string, string][], rows: TableAnswer["rows"]): TableAnswer => ({
   columns: columns.map(([name, type]) => ({ name, type })),
@@ -9,36 +10,61 @@ const answer = (columns: [string, string][], rows: TableAnswer["rows"]): TableAn
   completeness: COMPLETE,
 });
 
-it("makes a series of each group, the largest first, with gaps where there is no row", () => {
-  const series = timeSeriesOf(
-    answer(
-      [
-        ["time", "timestamp"],
-        ["service", "string"],
-        ["count()", "int"],
-      ],
-      [
-        ["2026-01-01T00:00:00Z", "a", 1],
-        ["2026-01-01T00:01:00Z", "b", 5],
-        ["2026-01-01T00:01:00Z", null, 2],
-      ],
-    ),
+const minute = (at: number) => new Date(at * 60_000).toISOString();
+
+/** The series of rows of a minute, a service and a number. */
+function seriesOf(
+  column: string,
+  rows: [number, string | null, number][],
+  range?: [number, number],
+) {
+  const table = answer(
+    [
+      ["time", "timestamp"],
+      ["service", "string"],
+      [column, "int"],
+    ],
+    rows.map(([at, ...cells]) => [minute(at), ...cells]),
   );
-  expect(series?.xs).toHaveLength(2);
-  expect(series?.series).toEqual([
-    { name: "b", values: [null, 5] },
-    { name: "(none)", values: [null, 2] },
-    { name: "a", values: [1, null] },
+  return timeSeriesOf(table, columnsOf(table), { step: 60, counts: ["count"] }, range);
+}
+
+it("makes a series of each group, the largest first, and stacks their counts", () => {
+  const { series = [] } =
+    seriesOf("count", [
+      [0, "a", 1],
+      [1, "b", 5],
+      [1, null, 2],
+    ]) ?? {};
+  expect(series.map(({ name, values }) => `${name} ${values}`)).toEqual([
+    "b 0,5",
+    "(none) 0,2",
+    "a 1,0",
   ]);
+  expect(stackedTops(series).at(-1)).toEqual([1, 7]);
+});
+
+const BURSTS: [number, string, number][] = [
+  [1, "a", 20],
+  [4, "a", 20],
+];
+
+it("counts zero between two bursts, and up to the ends of the range", () => {
+  const course = seriesOf("count", BURSTS, [30_000, 360_000]);
+  expect(course?.xs).toEqual([0, 60, 120, 180, 240, 300]);
+  expect(course?.series[0]?.values).toEqual([0, 20, 0, 0, 20, 0]);
 });
 
 it("draws no line across buckets without a row", () => {
-  const rows = ["00", "01", "05"].map((minute) => [`2026-01-01T00:${minute}:00Z`, 1]);
-  const columns: [string, string][] = [
-    ["time", "timestamp"],
-    ["count", "int"],
-  ];
-  expect(timeSeriesOf(answer(columns, rows))?.series[0]?.values).toEqual([1, 1, null, 1]);
+  expect(seriesOf("avg(a)", BURSTS)?.series[0]?.values).toEqual([20, null, null, 20]);
+  const year = seriesOf("avg(a)", BURSTS, [0, 365 * 86_400_000]);
+  expect(year?.series[0]?.values).toEqual([null, 20, null, 20, null]);
+});
+
+it("keeps the total of a stack with many groups", () => {
+  const rows = Array.from({ length: 20 }, (_, i): [number, string, number] => [0, `s${i}`, 1]);
+  const { series = [], left } = seriesOf("count", rows) ?? {};
+  expect([series.length, left, stackedTops(series).at(-1)]).toEqual([13, 8, [20]]);
 });
 
 it("tells numbers from groups by the roles that the query gives them", () => {
@@ -48,24 +74,15 @@ it("tells numbers from groups by the roles that the query gives them", () => {
       ["floor(size)", "int"],
       ["share", "double"],
     ],
-    [["2026-01-01T00:00:00Z", 500, 0.5]],
+    [[minute(0), 500, 0.5]],
   );
   const columns = columnsOf(table, ["group", "group", "value"]);
-  expect(timeSeriesOf(table, columns)?.series).toEqual([{ name: "500", values: [0.5] }]);
+  expect(columns).toEqual({ time: 0, groups: [1], numbers: [2] });
 });
 
 it("has no series without a time", () => {
-  expect(
-    timeSeriesOf(
-      answer(
-        [
-          ["service", "string"],
-          ["count()", "int"],
-        ],
-        [["a", 1]],
-      ),
-    ),
-  ).toBeNull();
+  const table = answer([["count", "int"]], [[1]]);
+  expect(timeSeriesOf(table, columnsOf(table), { step: 60, counts: [] })).toBeNull();
 });
 
 it("writes numbers with their units", () => {
@@ -77,10 +94,16 @@ it("writes numbers with their units", () => {
 });
 
 it("leaves out the steps at both ends that are not whole", () => {
-  const series = { xs: [0, 60, 120, 180], series: [{ name: "a", values: [1, 9, 9, 2] }], left: 0 };
+  const series = {
+    xs: [0, 60, 120, 180],
+    step: 60,
+    series: [{ name: "a", column: 1, values: [1, 9, 9, 2] }],
+    left: 0,
+  };
   expect(wholeSteps(series, [30_000, 200_000])).toEqual({
     xs: [60, 120],
-    series: [{ name: "a", values: [9, 9] }],
+    step: 60,
+    series: [{ name: "a", column: 1, values: [9, 9] }],
     left: 0,
   });
   expect(wholeSteps(series, [30_000, 40_000])).toBe(series);

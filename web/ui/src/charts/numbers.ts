@@ -3,21 +3,30 @@
 import type { QueryDescription, TableAnswer, Value } from "../api";
 import { valueText } from "../text/value";
 import { formatDuration } from "../time/duration";
+import type { Buckets } from "./buckets";
 
 export interface Series {
   name: string;
+  /** The index of its column in the table. */
+  column: number;
   values: (number | null)[];
 }
 
 export interface TimeSeries {
   /** Seconds since the epoch. */
   xs: number[];
+  /** The width of a bucket in seconds. */
+  step: number;
   series: Series[];
-  /** Groups beyond those that are drawn. */
+  /** Groups without a series of their own. */
   left: number;
 }
 
 export const SERIES_MAX = 12;
+/** The name of the series that adds up the counts of the further groups. */
+export const OTHERS = "(others)";
+/** More buckets than this are narrower than a pixel. */
+const FILLED_MAX = 5_000;
 
 export const isNumber = (type: string) => ["int", "uint", "double", "duration"].includes(type);
 
@@ -42,36 +51,78 @@ export function columnsOf({ columns, rows }: TableAnswer, roles?: Roles): Column
   return { time, groups: others.filter((i) => !isValue(i)), numbers };
 }
 
-/** The rows of an answer with a time, one series for each group and function; the largest first. */
-export function timeSeriesOf(answer: TableAnswer, columns = columnsOf(answer)): TimeSeries | null {
-  const { time, groups, numbers } = columns;
+/**
+ * The rows of an answer with a time, one series for each group and function; the largest first.
+ * In a bucket without a row, a count is zero and any other number is null.
+ */
+export function timeSeriesOf(
+  answer: TableAnswer,
+  { time, groups, numbers }: Columns,
+  { step, counts }: Buckets,
+  range: [number, number] | null = null,
+): TimeSeries | null {
   if (time < 0 || numbers.length === 0) return null;
-  const times = new Set(answer.rows.map((row) => Date.parse(String(row[time])) / 1000));
-  const xs = withBreaks([...times].sort((a, b) => a - b));
+  const secondsOf = (row: readonly Value[]) => Date.parse(String(row[time])) / 1000;
+  const times = [...new Set(answer.rows.map(secondsOf))].sort((a, b) => a - b);
+  const xs = withEmptyBuckets(times, step, range);
   const places = new Map(xs.map((x, i) => [x, i]));
+
   const series = new Map<string, Series>();
   for (const row of answer.rows) {
-    const at = places.get(Date.parse(String(row[time])) / 1000) ?? 0;
-    for (const number of numbers) {
+    for (const column of numbers) {
+      const title = answer.columns[column]?.name ?? "";
       const words = groups.map((group) => valueText(row[group] ?? "") || "(none)");
-      if (numbers.length > 1 || groups.length === 0) words.push(answer.columns[number]?.name ?? "");
+      if (numbers.length > 1 || groups.length === 0) words.push(title);
       const name = words.join(" · ");
-      const known = series.get(name) ?? { name, values: xs.map(() => null) };
-      known.values[at] = numberOf(row[number]);
+      const empty = counts.includes(title) ? 0 : null;
+      const known = series.get(name) ?? { name, column, values: xs.map(() => empty) };
+      known.values[places.get(secondsOf(row)) ?? 0] = numberOf(row[column]);
       series.set(name, known);
     }
   }
-  const sum = ({ values }: Series) => values.reduce<number>((all, value) => all + (value ?? 0), 0);
-  const all = [...series.values()].sort((a, b) => sum(b) - sum(a));
-  return { xs, series: all.slice(0, SERIES_MAX), left: Math.max(0, all.length - SERIES_MAX) };
+
+  const all = [...series.values()].sort((a, b) => sum(b.values) - sum(a.values));
+  const rest = all.slice(SERIES_MAX);
+  const isCount = ({ column }: Series) => counts.includes(answer.columns[column]?.name ?? "");
+  // A stack without its smaller groups would show too low a total.
+  const others = sumsByColumn(rest.filter(isCount), answer);
+  return { xs, step, series: [...all.slice(0, SERIES_MAX), ...others], left: rest.length };
 }
 
-/** Adds a time without values behind each bucket that has no next one, so that lines end there. */
-function withBreaks(times: number[]): number[] {
-  const gaps = times.slice(1).map((time, i) => time - (times[i] ?? time));
-  const width = gaps.reduce((least, gap) => Math.min(least, gap), Infinity);
-  // A day may have 23 or 25 hours.
-  return times.flatMap((time, i) => ((gaps[i] ?? 0) > 1.5 * width ? [time, time + width] : [time]));
+function sum(values: readonly (number | null | undefined)[]): number {
+  return values.reduce<number>((all, value) => all + (value ?? 0), 0);
+}
+
+function sumsByColumn(series: readonly Series[], { columns }: TableAnswer): Series[] {
+  const summed = [...new Set(series.map((one) => one.column))];
+  return summed.map((column) => {
+    const parts = series.filter((one) => one.column === column);
+    const values = parts[0]?.values.map((_, i) => sum(parts.map((one) => one.values[i]))) ?? [];
+    const name = summed.length > 1 ? `${OTHERS} · ${columns[column]?.name}` : OTHERS;
+    return { name, column, values };
+  });
+}
+
+/** Adds the buckets without a row: between those with one, and up to the ends of the range. */
+function withEmptyBuckets(times: number[], step: number, range: [number, number] | null): number[] {
+  const first = times[0];
+  const last = times.at(-1);
+  if (first === undefined || last === undefined) return [];
+  const before = range ? Math.max(0, Math.ceil((first - range[0] / 1000) / step)) : 0;
+  const after = range ? Math.max(0, Math.ceil((range[1] / 1000 - last) / step) - 1) : 0;
+
+  // Among very many, one empty bucket is enough to end a line.
+  const most = before + (last - first) / step + after > FILLED_MAX ? 1 : Infinity;
+  const run = (from: number, length: number) =>
+    Array.from({ length: Math.min(most, length) }, (_, i) => from + i * step);
+
+  const filled = times.flatMap((time, i) => {
+    const next = times[i + 1];
+    // A day may have 23 or 25 hours.
+    const empty = next === undefined ? after : Math.round((next - time) / step) - 1;
+    return [time, ...run(time + step, empty)];
+  });
+  return [...run(first - before * step, before), ...filled];
 }
 
 /**
@@ -79,14 +130,13 @@ function withBreaks(times: number[]): number[] {
  * only, and would look like a drop.
  */
 export function wholeSteps(all: TimeSeries, [from, until]: [number, number]): TimeSeries {
-  const width = Math.min(...all.xs.slice(1).map((x, i) => x - (all.xs[i] ?? x)));
   const isWhole = (_: unknown, i: number) => {
     const x = all.xs[i] ?? 0;
-    return x * 1000 >= from && (x + width) * 1000 <= until;
+    return x * 1000 >= from && (x + all.step) * 1000 <= until;
   };
   const xs = all.xs.filter(isWhole);
   if (xs.length < 2) return all;
-  const series = all.series.map(({ name, values }) => ({ name, values: values.filter(isWhole) }));
+  const series = all.series.map((one) => ({ ...one, values: one.values.filter(isWhole) }));
   return { ...all, xs, series };
 }
 

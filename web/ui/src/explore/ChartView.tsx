@@ -1,26 +1,19 @@
 // Numbers of the matches as a chart and a table. The choices write the pipe of the query, so that
 // one learns it, and a typed pipe is drawn like a chosen one.
 
-import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { use, useMemo } from "react";
-import { aggregate, type TableAnswer } from "../api";
-import { formatCount, formatNanos } from "../charts/axes";
-import { LinesChart } from "../charts/LinesChart";
-import { columnsOf, isDuration, timeSeriesOf, type Roles } from "../charts/numbers";
+import { TableCharts } from "../charts/TableCharts";
 import { LoadingRows } from "../design/Loading";
 import { canFilter, recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure } from "../query/QueryProblem";
-import { slotColor, slotsAmong } from "../services/color";
-import { ServiceColors } from "../services/ServiceColors";
-import { useFittedTimes } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
 import { AnswerTable } from "./AnswerTable";
 import { EarlierResults } from "../query/EarlierResults";
 import { FieldMenu } from "./FieldMenu";
 import { Nothing } from "./Nothing";
-import { STEPS, tableRequest, tableSteps } from "./table";
+import { chosenSteps, followsRange, stepFor, STEPS, tableRequest } from "./table";
 import { useFields } from "./useFields";
+import { useTable, type Table } from "./useTable";
 
 /** A sum begins with durations. A second choice names its field. */
 const SUM = "sum(duration)";
@@ -38,26 +31,17 @@ const MEASURES = [
 
 export function ChartView({ placeKey }: { placeKey: string }) {
   const scope = useScope();
-  const { query, asOf, go } = scope;
-  const request = tableRequest(scope);
-  const table = useQuery({
-    queryKey: ["aggregate", request, asOf],
-    // The roles stay with their answer, which is shown until the next one has come.
-    queryFn: async ({ signal }) => ({
-      answer: await aggregate(request, signal),
-      roles: query.result === "table" ? query.columns : undefined,
-    }),
-    placeholderData: keepPreviousData,
-  });
+  const table = useTable({ keepsPrevious: true });
   return (
     <div className="flex min-w-0 flex-1 flex-col" aria-busy={table.isPlaceholderData}>
       <EarlierResults isShown={table.isPlaceholderData} />
-      <Choices
-        pipe={tableSteps(scope)}
-        onPipe={(next) => go({ q: `${recordsPart(query)} ${next}`.trim(), view: "chart" })}
-      />
+      <Choices />
       {table.error ? (
-        <QueryFailure text={request.q} error={table.error} retry={() => void table.refetch()} />
+        <QueryFailure
+          text={tableRequest(scope).q}
+          error={table.error}
+          retry={() => void table.refetch()}
+        />
       ) : table.data ? (
         <Numbers {...table.data} placeKey={placeKey} />
       ) : (
@@ -70,15 +54,27 @@ export function ChartView({ placeKey }: { placeKey: string }) {
 /** The pipes that the choices write. Others are edited in the query box. */
 const CHOSEN = /^\|\s*([\w.]+\([\w.]*\))(?:\s+by\s+([^\s,|]+))?(?:\s+every\s+(\w+))?\s*$/;
 
-function Choices({ pipe, onPipe }: { pipe: string; onPipe: (pipe: string) => void }) {
+/** The step that follows the time range. It stands in the address, and not in the query. */
+const AUTO = "auto";
+
+function Choices() {
+  const scope = useScope();
   const known = useFields();
+  const pipe = chosenSteps(scope);
   const match = CHOSEN.exec(pipe);
   if (!match) return null;
-  const [, measure = "", by = "", every = ""] = match;
+  const [, measure = "", by = "", typedStep = ""] = match;
+  const every = followsRange(scope) ? AUTO : typedStep;
+  const autoStep = stepFor(scope.times);
+
   const write = (next: { measure?: string; by?: string; every?: string }) => {
     const one = { measure, by, every, ...next };
-    onPipe(`| ${one.measure}${one.by && ` by ${one.by}`}${one.every && ` every ${one.every}`}`);
+    const isAuto = one.every === AUTO;
+    const clauses = [one.by && `by ${one.by}`, one.every && !isAuto && `every ${one.every}`];
+    const q = [recordsPart(scope.query), "|", one.measure, ...clauses].filter(Boolean).join(" ");
+    scope.go({ q, view: "chart", every: isAuto ? AUTO : "" });
   };
+
   const groups = known.filter(
     (field) => canFilter(field.name) && !["id", "duration"].includes(field.type),
   );
@@ -134,8 +130,9 @@ function Choices({ pipe, onPipe }: { pipe: string; onPipe: (pipe: string) => voi
           value={every}
           onChange={(event) => write({ every: event.target.value })}
         >
+          <option value={AUTO}>auto ({autoStep})</option>
           <option value="">– (totals)</option>
-          {every && !STEPS.includes(every) && <option value={every}>{every}</option>}
+          {typedStep && !STEPS.includes(typedStep) && <option>{typedStep}</option>}
           {STEPS.map((step) => (
             <option key={step} value={step}>
               {step}
@@ -143,18 +140,14 @@ function Choices({ pipe, onPipe }: { pipe: string; onPipe: (pipe: string) => voi
           ))}
         </select>
       </label>
-      <code className="ml-auto truncate font-mono text-xs text-faint">{pipe}</code>
+      <code className="ml-auto truncate font-mono text-xs text-faint">
+        {every === AUTO ? `${pipe} every ${autoStep}` : pipe}
+      </code>
     </div>
   );
 }
 
-interface NumbersProps {
-  answer: TableAnswer;
-  roles: Roles;
-  placeKey: string;
-}
-
-function Numbers({ answer, roles, placeKey }: NumbersProps) {
+function Numbers({ answer, roles, buckets, placeKey }: Table & { placeKey: string }) {
   return (
     <>
       <Notes notes={answer.notes} />
@@ -163,54 +156,11 @@ function Numbers({ answer, roles, placeKey }: NumbersProps) {
       ) : (
         <>
           <div className="flex px-4 max-sm:flex-col">
-            <Lines answer={answer} roles={roles} ofDurations={false} />
-            <Lines answer={answer} roles={roles} ofDurations />
+            {buckets && <TableCharts answer={answer} roles={roles} buckets={buckets} />}
           </div>
           <AnswerTable answer={answer} roles={roles} placeKey={placeKey} />
         </>
       )}
     </>
-  );
-}
-
-/** Durations have a chart of their own, because they share no axis with other numbers. */
-export function Lines(props: { answer: TableAnswer; roles: Roles; ofDurations: boolean }) {
-  const { answer, roles, ofDurations } = props;
-  const { times, zone } = useScope();
-  const usual = use(ServiceColors);
-  const lines = useMemo(() => {
-    const columns = columnsOf(answer, roles);
-    const numbers = columns.numbers.filter((i) => isDuration(answer.columns[i]) === ofDurations);
-    const all = timeSeriesOf(answer, { ...columns, numbers });
-    const groups = columns.groups.map((i) => answer.columns[i]?.name);
-    const isOfServices = numbers.length === 1 && groups.join() === "service";
-    const names = all?.series.map((one) => one.name) ?? [];
-    const colors = isOfServices ? names.map(slotsAmong(names, usual)).map(slotColor) : undefined;
-    return all && { ...all, colors };
-  }, [answer, roles, ofDurations, usual]);
-  const fitted = useFittedTimes();
-  const range = useMemo<[number, number] | null>(() => {
-    if (!times.start || !times.end || !fitted.start) return null;
-    // The first step can begin before the first record.
-    const firstStep = (lines?.xs[0] ?? Infinity) * 1000;
-    const start = Math.min(Date.parse(fitted.start), firstStep);
-    return [Math.max(Date.parse(times.start), start), Date.parse(times.end)];
-  }, [times, fitted, lines]);
-  if (!lines) return null;
-  return (
-    <div className="min-w-0 flex-1">
-      <LinesChart
-        label={ofDurations ? "Durations over time" : "Numbers over time"}
-        xs={lines.xs}
-        series={lines.series}
-        colors={lines.colors}
-        format={ofDurations ? formatNanos : formatCount}
-        range={range}
-        zone={zone}
-      />
-      {lines.left > 0 && (
-        <p className="px-1 text-xs text-faint">{lines.left} more groups are in the table only.</p>
-      )}
-    </div>
   );
 }

@@ -1,4 +1,5 @@
-// Volume and latency side by side, with one gesture for both: drag, then zoom or compare.
+// Volume and latency side by side. Dragging across the volume zooms; a box of the latency can be
+// zoomed, compared or listed.
 
 import { useEffect, useMemo, useState } from "react";
 import { describeTimes } from "../charts/bars";
@@ -11,25 +12,31 @@ import type { Query } from "../query/described";
 import { allOf } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { formatDuration } from "../time/duration";
+import type { TimeRange } from "../time/range";
 import { useLatency, useVolume } from "./useVolume";
 
 interface ChartsProps {
   query: Query;
-  onCompare: (of: string, pick: string) => void;
   onShow: (condition: string) => void;
 }
 
-export default function Charts({ query, onCompare, onShow }: ChartsProps) {
-  const { times, zone, search, go } = useScope();
+export default function Charts({ query, onShow }: ChartsProps) {
+  const { range: shown, times, zone, go } = useScope();
   const volume = useVolume(query);
   const latency = useLatency(query);
-  const [selection, setSelection] = useState<{ chart: string; part: Chosen | null } | null>(null);
-  useEffect(() => setSelection(null), [query, search.from, search.to]);
-  const chosen = selection?.part;
-  const choosing = (chart: string) => ({
-    chosen: selection?.chart === chart ? selection.part : null,
-    onChoose: (part: Chosen | null) => setSelection({ chart, part }),
-  });
+  const [chosen, setChosen] = useState<Chosen | null>(null);
+  useEffect(() => setChosen(null), [query, shown.from, shown.to]);
+
+  // A zoom keeps the range before it, with which the part can be compared.
+  const [zoomed, setZoomed] = useState<{ part: Chosen; before: TimeRange } | null>(null);
+  const zoom = (part: Chosen | null) => {
+    if (!part) return;
+    setZoomed({ part, before: shown });
+    go(zoomTo(part));
+  };
+  const compare = (of: string, part: Chosen, within: TimeRange) =>
+    go({ ...within, view: "compare", of, pick: conditionOf(part) });
+
   const range = useMemo<[number, number] | null>(
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],
@@ -46,8 +53,19 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
             range={range}
             zone={zone}
             stale={volume.stale}
-            {...choosing("volume")}
-          />
+            onChoose={zoom}
+          >
+            {zoomed && isSameRange(zoomTo(zoomed.part), shown) && (
+              <button
+                type="button"
+                className="link h-6"
+                title="Compare this time with the rest of the range before the zoom"
+                onClick={() => compare("", zoomed.part, zoomed.before)}
+              >
+                What differs?
+              </button>
+            )}
+          </VolumeChart>
         )
       )}
       {latency.value && (
@@ -57,7 +75,8 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
           range={range}
           zone={zone}
           stale={latency.stale}
-          {...choosing("latency")}
+          chosen={chosen}
+          onChoose={setChosen}
         />
       )}
       {chosen && (
@@ -69,7 +88,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
           <button
             type="button"
             className="button button-primary"
-            onClick={() => onCompare(measured, conditionOf(chosen))}
+            onClick={() => compare(measured, chosen, shown)}
           >
             <Icon name="compare" /> What differs?
           </button>
@@ -86,7 +105,7 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
             type="button"
             className="icon-button"
             aria-label="Clear the selection"
-            onClick={() => setSelection(null)}
+            onClick={() => setChosen(null)}
           >
             <Icon name="close" size={12} />
           </button>
@@ -95,6 +114,8 @@ export default function Charts({ query, onCompare, onShow }: ChartsProps) {
     </div>
   );
 }
+
+const isSameRange = (a: TimeRange, b: TimeRange) => a.from === b.from && a.to === b.to;
 
 const iso = (seconds: number) => new Date(Math.round(seconds * 1000)).toISOString();
 

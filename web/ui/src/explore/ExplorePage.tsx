@@ -97,7 +97,6 @@ function Results() {
           <FittedScope>
             <Charts
               query={query}
-              onCompare={(of, pick) => go({ view: "compare", of, pick })}
               onShow={(condition) =>
                 go({
                   q: addCondition(withoutTable(query), condition),

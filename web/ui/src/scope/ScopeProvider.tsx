@@ -28,6 +28,8 @@ export interface Scope {
   /** The range in the form of the API. */
   times: ResolvedRange;
   zone: Zone;
+  /** Whether an aggregation without `every` gets buckets that fit the range. */
+  hasAutoStep: boolean;
   /** The scope as links to other pages carry it. */
   search: ScopeSearch;
   /** When relative times were pinned, in milliseconds since the epoch. */
@@ -40,7 +42,7 @@ export interface Scope {
 const Context = createContext<Scope | null>(null);
 
 export function ScopeProvider({ children }: { children: ReactNode }) {
-  const address: ScopeSearch = useSearch({ strict: false });
+  const address: ScopeSearch & { every?: string } = useSearch({ strict: false });
   const zone = useZone();
   const navigate = useNavigate();
   const [pinned, setPinned] = useState({ range: "", asOf: Date.now() });
@@ -50,6 +52,7 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
   const { q = "", from = "", to = "", tz = "" } = own ? address : { ...last.current, ...address };
   const described = useQuery(describing(q)).data;
   const query = useMemo(() => described ?? undescribed(q), [described, q]);
+  const hasAutoStep = address.every === "auto";
   const { asOf } = pinned;
   if (pinned.range !== `${from} ${to}`) setPinned({ range: `${from} ${to}`, asOf: Date.now() });
   useEffect(() => {
@@ -87,12 +90,13 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
       range,
       times: resolveRange(range, zone, asOf),
       zone,
+      hasAutoStep,
       search: { ...(q && { q }), ...(from && { from }), ...(to && { to }), ...(tz && { tz }) },
       asOf,
       refresh,
       go,
     };
-  }, [q, query, from, to, tz, zone, asOf, refresh, go]);
+  }, [q, query, from, to, tz, zone, hasAutoStep, asOf, refresh, go]);
   return <Context value={scope}>{children}</Context>;
 }
 

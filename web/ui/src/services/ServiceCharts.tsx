@@ -3,9 +3,9 @@
 import { useMemo } from "react";
 import { aggregate, histogram, type Scoped } from "../api";
 import { formatCount, formatNanos } from "../charts/axes";
-import { LinesChart } from "../charts/LinesChart";
 import { timeSeriesOf, wholeSteps, type TimeSeries } from "../charts/numbers";
 import { zoomTo } from "../charts/Plot";
+import { SeriesChart } from "../charts/SeriesChart";
 import { Failure } from "../design/Notice";
 import { allOf } from "../query/edit";
 import { Notes } from "../query/Notes";
@@ -18,6 +18,7 @@ const BUCKETS = 70;
 
 const COUNT = { columns: ["all"], colors: ["var(--svc-0)"], format: formatCount };
 const FAILED = { columns: ["failed"], colors: ["var(--error-bar)"], format: formatCount };
+const COUNTS = [...COUNT.columns, ...FAILED.columns];
 const LATENCY = {
   columns: ["p50", "p95", "p99"],
   colors: ["var(--svc-1)", "var(--svc-6)", "var(--svc-4)"],
@@ -29,13 +30,13 @@ async function load(scoped: Scoped, { failed }: Counted, signal: AbortSignal) {
   const { interval_ns } = await histogram({ ...scoped, buckets: BUCKETS }, signal);
   const percentiles = LATENCY.columns.map((name) => `${name}(duration) as ${name}`);
   const numbers = ["count() as all", `count(where ${failed}) as failed`, ...percentiles];
-  const every = `every ${Math.max(1, Math.round(interval_ns / 1e9))}s fill`;
-  const q = `${scoped.q} | ${numbers.join(", ")} ${every}`;
+  const step = Math.max(1, Math.round(interval_ns / 1e9));
+  const q = `${scoped.q} | ${numbers.join(", ")} every ${step}s fill`;
   const table = await aggregate({ ...scoped, q }, signal);
   const columns = { time: 0, groups: [], numbers: numbers.map((_, i) => i + 1) };
   // A chart is less exact than approximate percentiles.
   const notes = table.notes?.filter((note) => !note.startsWith("the percentiles are approximate"));
-  return { course: timeSeriesOf(table, columns), notes };
+  return { course: timeSeriesOf(table, columns, { step, counts: COUNTS }), notes };
 }
 
 interface ServiceChartsProps {
@@ -89,7 +90,7 @@ function Chart({ title, q, course, columns, colors, format, empty }: ChartProps)
     () => (times.start && times.end ? [Date.parse(times.start), Date.parse(times.end)] : null),
     [times],
   );
-  const lines = useMemo(() => {
+  const shown = useMemo(() => {
     if (!course) return null;
     const series = columns.flatMap((name) => course.series.filter((one) => one.name === name));
     if (!series.some((one) => one.values.some(Boolean))) return null;
@@ -99,11 +100,11 @@ function Chart({ title, q, course, columns, colors, format, empty }: ChartProps)
     <section className="panel min-w-0 p-3" aria-label={title} aria-busy={course === undefined}>
       <h2 className="panel-title mb-1">{title}</h2>
       <div className="h-[190px]">
-        {lines ? (
-          <LinesChart
+        {shown ? (
+          <SeriesChart
             label={title}
-            xs={lines.xs}
-            series={lines.series}
+            course={shown}
+            form={columns.every((name) => COUNTS.includes(name)) ? "bars" : "lines"}
             colors={colors}
             format={format}
             range={range}

@@ -9,7 +9,7 @@ import { tableRequest } from "../explore/table";
 import { recordsPart, shellQuote } from "../query/edit";
 import type { Scope } from "../scope/ScopeProvider";
 
-type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone" | "asOf">;
+type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone" | "asOf" | "hasAutoStep">;
 
 export function shareChoices(path: string, search: URLSearchParams, scope: Shared): CopyChoice[] {
   const [, page = "", name = ""] = path.split("/");
