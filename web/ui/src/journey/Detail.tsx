@@ -12,11 +12,12 @@ import { TargetNote } from "../components/TargetNote";
 import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
 import { RecordLinks } from "../records/RecordLinks";
-import { shortMessage } from "../records/message";
+import { Message } from "../records/RecordMessage";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
 import type { Zone } from "../time/instant";
+import { errorEventText } from "./events";
 import type { NodeSource } from "./load";
 import { gapText, type Gap, type Marks } from "./marks";
 import {
@@ -66,12 +67,13 @@ export function Detail({
   const record = log ?? node?.span ?? line ?? null;
   const raw = log ?? node;
   const logs = row >= 0 ? rowsOfSubtreeLogs(model, row) : [];
-  const logCount = outlined ? (model.logsTotal[row] ?? 0) : logs.length;
+  const eventCount = node?.span?.events?.length ?? 0;
+  const logCount = outlined ? (model.logsTotal[row] ?? 0) + eventCount : logs.length;
   const shown: Tab = tab === "logs" && row < 0 ? "fields" : tab;
   return (
     <aside
       aria-label="Details"
-      className="flex h-[62%] shrink-0 flex-col border-t border-line-strong bg-bg sm:h-auto sm:w-[360px] sm:border-t-0 sm:border-l sm:border-line lg:w-[420px]"
+      className="flex h-[62%] shrink-0 flex-col border-t border-line-strong bg-bg sm:h-auto sm:w-[360px] sm:border-t-0 sm:border-l sm:border-line lg:w-[clamp(420px,38vw,760px)]"
     >
       <div className="flex items-start gap-2 border-b border-line bg-surface px-4 pt-3">
         <div className="min-w-0 flex-1">
@@ -134,10 +136,10 @@ export function Detail({
           <>
             {node && !logsOnly && <About node={node} />}
             {row >= 0 && <Gaps gaps={marks.gaps.get(row) ?? []} />}
-            {log && <Message log={log} />}
+            {log && <WholeMessage log={log} />}
+            {record && <RecordFields record={record} onFilter={onFilter} />}
             <ExactTime timestamp={record?.timestamp ?? node?.start ?? ""} zone={zone} />
             {record && <RecordLinks record={record} />}
-            {record && <RecordFields record={record} onFilter={onFilter} />}
           </>
         )}
       </div>
@@ -205,7 +207,7 @@ function titleOf(model: JourneyModel, row: number, node: JourneyNode | undefined
   return (isUnnamed ? serviceOf(model, row) : labelOf(model, row)) || "(no name)";
 }
 
-function Message({ log }: { log: LogOrSpan }) {
+function WholeMessage({ log }: { log: LogOrSpan }) {
   return (
     <div className="rounded-md border border-line bg-surface px-3 py-2 font-mono text-sm">
       <DataBlock text={messageOf(log) || "(no message)"} />
@@ -216,7 +218,8 @@ function Message({ log }: { log: LogOrSpan }) {
 const isUndecided = (why: Inference) => (why.candidates?.length ?? 0) > 0;
 
 function About({ node }: { node: JourneyNode }) {
-  const status = node.span?.status_message || node.failure?.message;
+  const { span, failure } = node;
+  const status = span?.status_message || failure?.message || (span && errorEventText(span));
   return (
     <div className="space-y-2">
       {node.missing && (
@@ -323,10 +326,9 @@ function SubtreeLogs({
                 <LevelWord level={LEVELS[model.logLevel[~row] ?? 0] ?? "none"} />
                 <span className="truncate">{visibleText(model.logs[~row]?.service ?? "")}</span>
               </span>
-              <DataLine
-                text={shortMessage(model.logs[~row] as LogOrSpan)}
-                className="block font-mono text-sm"
-              />
+              <span className="line-clamp-3 wrap-anywhere">
+                <Message record={model.logs[~row] as LogOrSpan} words={[]} />
+              </span>
             </button>
           </li>
         ))}

@@ -1,4 +1,4 @@
-// Every line of the request in time order, over the full width.
+// Every log and span event of the request in time order, over the full width.
 
 import { useMemo, type ReactNode } from "react";
 import { search, type JourneyHead, type LogOrSpan, type SearchAnswer } from "../api";
@@ -18,7 +18,8 @@ import { useScope } from "../scope/ScopeProvider";
 import { formatSigned } from "../time/duration";
 import { parseInstant } from "../time/instant";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import { timeOfLog } from "./logTime";
+import { eventLogs } from "./events";
+import { inTimeOrder, timeOfLog } from "./logTime";
 import type { JourneyModel } from "./model";
 
 interface LogViewProps {
@@ -29,10 +30,7 @@ interface LogViewProps {
 }
 
 export function LogView({ head, model, onFilter, onTimeline }: LogViewProps) {
-  const own = useMemo(
-    () => model.logs.toSorted((a, b) => a.timestamp.localeCompare(b.timestamp)),
-    [model],
-  );
+  const own = useMemo(() => inTimeOrder(model.logs), [model]);
   if (model.nodes === null) return <FetchedLogs head={head} onFilter={onFilter} />;
   if (own.length === 0) return <NoLogs onTimeline={onTimeline} />;
   return (
@@ -62,13 +60,16 @@ const IDS_MAX = 200;
 /** Those of a large journey are read page by page. */
 function FetchedLogs({ head, onFilter }: Pick<LogViewProps, "head" | "onFilter">) {
   const ids = [...(head.trace_ids ?? []), ...(head.request_ids ?? [])].slice(0, IDS_MAX);
-  const q = `kind:log (${ids.map((id) => condition("id", id)).join(" OR ")})`;
+  const q = `(kind:log OR event:*) (${ids.map((id) => condition("id", id)).join(" OR ")})`;
   const query = usePages<SearchAnswer>({
     queryKey: ["journey-logs", q],
     queryFn: ({ pageParam, signal }) =>
       search({ q, order: "asc", cursor: pageParam, limit: PAGE_LOGS }, signal),
   });
-  const logs = useMemo(() => query.data?.pages.flatMap((page) => page.records) ?? [], [query.data]);
+  const logs = useMemo(() => {
+    const records = query.data?.pages.flatMap((page) => page.records) ?? [];
+    return inTimeOrder(records.flatMap((one) => (one.kind === "span" ? eventLogs(one) : [one])));
+  }, [query.data]);
   if (query.error && logs.length === 0)
     return (
       <div className="p-4">

@@ -2,9 +2,12 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JourneyHead } from "../api";
+import { DataLine } from "../components/Data";
 import type { Filter } from "../components/RecordFields";
+import { ServiceName } from "../components/Tags";
 import { levelOf } from "../level";
 import { counted } from "../text/counted";
+import { keyOfMention } from "./mention";
 import type { JourneyModel } from "./model";
 import { OneLog } from "./NodeLogs";
 
@@ -21,6 +24,7 @@ export function Mentions({ head, model, onFilter }: MentionsProps) {
   if (!head.mentions) return null;
   const { records, has_more: hasMore, query } = head.mentions;
   const errors = records.filter((log) => ["error", "fatal"].includes(levelOf(log))).length;
+  const ids = [...head.request_ids, ...head.trace_ids];
   const from = new Date(Date.parse(head.start) - MARGIN_MS).toISOString();
   const to = new Date(Date.parse(head.end) + MARGIN_MS).toISOString();
   return (
@@ -38,13 +42,24 @@ export function Mentions({ head, model, onFilter }: MentionsProps) {
             log={log}
             correctedBy={0}
             onFilter={onFilter}
-            showsService
-          />
+          >
+            <ServiceName name={log.service} />
+            <MentionKey name={keyOfMention(log, ids)} />
+          </OneLog>
         ))}
       </ol>
       <Link to="/explore" search={{ q: query, from, to, view: "records" }} className="link">
         Search for all of them
       </Link>
     </details>
+  );
+}
+
+function MentionKey({ name }: { name: string | null }) {
+  return (
+    <span className="truncate">
+      the id is in{" "}
+      {name === null ? "the message" : <DataLine text={name} className="font-mono text-text" />}
+    </span>
   );
 }

@@ -1,16 +1,18 @@
 // The logs of one node of a large journey: read with it, opened in place.
 
-import { useState } from "react";
+import { useState, type ReactNode } from "react";
 import type { JourneyNode, LogOrSpan } from "../api";
-import { DataBlock, DataLine } from "../components/Data";
+import { DataBlock } from "../components/Data";
 import { RecordFields, type Filter } from "../components/RecordFields";
-import { LevelWord, ServiceName } from "../components/Tags";
+import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
 import { RecordLinks } from "../records/RecordLinks";
-import { shortMessage } from "../records/message";
+import { Message } from "../records/RecordMessage";
 import { messageOf } from "../text/value";
 import { formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
+import { logsAndEvents } from "./events";
+import { inTimeOrder } from "./logTime";
 import type { JourneyModel } from "./model";
 
 const LOGS_SHOWN_MAX = 500;
@@ -25,8 +27,8 @@ export function NodeLogs({
   onFilter: Filter;
 }) {
   const [limit, setLimit] = useState(LOGS_SHOWN_MAX);
-  const logs = node.logs ?? [];
-  const total = Math.max(node.logs_total ?? 0, logs.length);
+  const logs = inTimeOrder(logsAndEvents(node));
+  const total = Math.max((node.logs_total ?? 0) + (node.span?.events?.length ?? 0), logs.length);
   if (logs.length === 0) return <p className="text-muted">No logs here.</p>;
   return (
     <>
@@ -60,10 +62,11 @@ interface OneLogProps {
   log: LogOrSpan;
   correctedBy: number;
   onFilter: Filter;
-  showsService?: boolean;
+  /** What stands beside its time and level. */
+  children?: ReactNode;
 }
 
-export function OneLog({ model, log, correctedBy, onFilter, showsService }: OneLogProps) {
+export function OneLog({ model, log, correctedBy, onFilter, children }: OneLogProps) {
   const [open, setOpen] = useState(false);
   const instant = parseInstant(log.timestamp);
   return (
@@ -81,10 +84,12 @@ export function OneLog({ model, log, correctedBy, onFilter, showsService }: OneL
             </span>
           )}
           <LevelWord level={levelOf(log)} />
-          {showsService && <ServiceName name={log.service} />}
+          {children}
         </span>
         {open ? null : (
-          <DataLine text={shortMessage(log)} className="block truncate font-mono text-sm" />
+          <span className="block truncate">
+            <Message record={log} words={[]} />
+          </span>
         )}
       </button>
       {open && (

@@ -1,12 +1,11 @@
 // The text of one row: a span, a log, or a group of alike spans. Few elements, since there are many
 // rows.
 
-import { DataLine } from "../components/Data";
 import { LevelWord } from "../components/Tags";
 import { TargetNote } from "../components/TargetNote";
 import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
-import { shortMessage } from "../records/message";
+import { Message } from "../records/RecordMessage";
 import { useServiceColor } from "../services/ServiceColors";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
@@ -219,14 +218,15 @@ function LogWords({ model, log }: { model: JourneyModel; log: number }) {
   const record = model.logs[log];
   if (!record) return null;
   const level = levelOf(record);
-  const isBad = level === "error" || level === "fatal";
   const isOthers =
     record.service !== undefined && record.service !== serviceOf(model, model.logNode[log] ?? 0);
   return (
     <>
       <LevelWord level={level} />
       {isOthers && <bdi className="wf-service text-xs">{visibleText(record.service ?? "")}</bdi>}
-      <DataLine text={shortMessage(record)} className={`wf-message ${isBad ? "text-error" : ""}`} />
+      <span className="wf-message">
+        <Message record={record} words={[]} />
+      </span>
     </>
   );
 }

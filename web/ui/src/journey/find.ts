@@ -1,7 +1,9 @@
 // Finding rows in a journey: by text, or errors. Results stand in the order of the page with
 // everything unfolded.
 
+import type { LogOrSpan } from "../api";
 import { messageOf, valueText } from "../text/value";
+import { isEvent } from "./events";
 import {
   FLAG_ERROR,
   LEVEL_ERROR,
@@ -15,7 +17,7 @@ import { everyRow } from "./rows";
 
 export function errorRows(model: JourneyModel): number[] {
   return [...everyRow(model)].filter((row) =>
-    row < 0 ? (model.logLevel[~row] ?? 0) >= LEVEL_ERROR : isErrorNode(model, row),
+    row < 0 ? isErrorLog(model, ~row) : isErrorNode(model, row),
   );
 }
 
@@ -23,6 +25,12 @@ export function errorRows(model: JourneyModel): number[] {
 export function rowOfSpan(model: JourneyModel, spanId: string | null | undefined): number | null {
   const node = spanId ? model.ids.indexOf(spanId) : -1;
   return node < 0 ? null : node;
+}
+
+/** The error of an event is that of its span, and counts only there. */
+function isErrorLog(model: JourneyModel, index: number): boolean {
+  const log = model.logs[index];
+  return (model.logLevel[index] ?? 0) >= LEVEL_ERROR && log !== undefined && !isEvent(log);
 }
 
 /** Logs that are not loaded have no rows: their node stands for them. */
@@ -54,21 +62,25 @@ function haystack(model: JourneyModel, row: number): string {
   if (text === undefined) {
     const node = row < 0 ? undefined : model.nodes?.[row];
     const record = row < 0 ? model.logs[~row] : node?.span;
-    const parts = [
-      node?.service,
-      node?.name,
-      node?.label,
-      node?.target,
-      record?.service,
-      record ? messageOf(record) : "",
-      record?.short_body ?? "",
-      record?.span_id,
-    ];
-    for (const value of Object.values(record?.attributes ?? {})) parts.push(valueText(value));
+    const ofNode = [node?.service, node?.name, node?.label, node?.target];
+    const parts = [...ofNode, ...(record ? textsOf(record) : [])];
     text = parts.filter(Boolean).join("\n").normalize().toLowerCase();
     haystacks.set(owner, text);
   }
   return text;
+}
+
+/** The events of a span are left out, because they have rows of their own. */
+function textsOf(record: LogOrSpan): (string | undefined)[] {
+  const fields = [...Object.entries(record.attributes), ...Object.entries(record.resource)];
+  return [
+    record.service,
+    messageOf(record),
+    record.short_body,
+    record.status_message,
+    record.span_id,
+    ...fields.map(([key, value]) => `${key}=${valueText(value)}`),
+  ];
 }
 
 /** Rows that hold every word. */

@@ -95,12 +95,14 @@ describe("marks", () => {
     ...HEAD,
     gaps: [
       { node_id: "b", start: "2026-11-20T14:00:00.000000015Z", duration_ns: 34_000_000 },
+      // A statement.
+      { node_id: "c", start: "2026-11-20T14:00:00.000000020Z", duration_ns: 10 },
       { node_id: "not loaded", start: HEAD.start, duration_ns: 9 },
     ],
   };
   const marks = buildMarks(head, buildSkeleton(SKELETON));
 
-  it("stand at the nodes that are here", () => {
+  it("stand at the nodes that are here, but not at a call without spans below it", () => {
     expect(marks.gaps.get(1)).toEqual([{ from: 15, until: 34_000_015, peer: "postgresql" }]);
     expect([marks.gapRows, marks.gapCount]).toEqual([[1], 1]);
   });

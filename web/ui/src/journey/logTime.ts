@@ -1,5 +1,6 @@
 // Places a log on the time axis of its journey.
 
+import type { LogOrSpan } from "../api";
 import { nanosBetween, parseInstant, type Instant } from "../time/instant";
 
 const SECOND_NANOS = 1e9;
@@ -15,4 +16,10 @@ export function timeOfLog(timestamp: string, origin: Instant, nodeStart: number)
   const time = nanosBetween(instant, origin);
   const isCut = instant.nanos === 0 && time < nodeStart && nodeStart < time + SECOND_NANOS;
   return isCut ? nodeStart : time;
+}
+
+export function inTimeOrder(logs: readonly LogOrSpan[]): LogOrSpan[] {
+  const timed = logs.map((log) => ({ log, time: parseInstant(log.timestamp) }));
+  timed.sort((a, b) => (a.time && b.time ? nanosBetween(a.time, b.time) : 0));
+  return timed.map(({ log }) => log);
 }

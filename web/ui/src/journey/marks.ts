@@ -29,6 +29,8 @@ export function buildMarks(head: Pick<JourneyHead, "gaps">, model: JourneyModel)
     const node = places.get(gap.node_id);
     const start = parseInstant(gap.start);
     if (node === undefined || !start) continue;
+    // A call without spans below it, such as a statement, is measured as a whole.
+    if (targetOf(model, node) !== "" && model.subtreeEnd[node] === node + 1) continue;
     const from = nanosBetween(start, model.origin);
     const list = gaps.get(node) ?? [];
     list.push({ from, until: from + gap.duration_ns, peer: targetOf(model, node) });

@@ -4,6 +4,7 @@
 import type { Inference, JourneyNode, LogOrSpan } from "../api";
 import { levelOf, type Level, isErrorStatus } from "../level";
 import { nanosBetween, parseInstant, type Instant } from "../time/instant";
+import { logsAndEvents } from "./events";
 import { timeOfLog } from "./logTime";
 
 export const FLAG_ERROR = 1;
@@ -67,8 +68,8 @@ export interface JourneyModel extends Outline {
   /** Latest end in the subtree. */
   subtreeUntil: Float64Array;
   /**
-   * Logs of node i stand at logFirst[i] up to logFirst[i + 1], in time order; there are none of a
-   * large journey.
+   * Logs of node i stand at logFirst[i] up to logFirst[i + 1], in time order, with the events
+   * of its span. There are none of a large journey.
    */
   logs: readonly LogOrSpan[];
   logFirst: Uint32Array;
@@ -210,10 +211,11 @@ function noLogs(count: number): LogColumns {
 }
 
 function buildLogs(nodes: readonly JourneyNode[], origin: Instant): LogColumns {
+  const ofNodes = nodes.map(logsAndEvents);
   const logFirst = new Uint32Array(nodes.length + 1);
   let total = 0;
-  nodes.forEach((node, i) => {
-    total += node.logs?.length ?? 0;
+  ofNodes.forEach((own, i) => {
+    total += own.length;
     logFirst[i + 1] = total;
   });
   const logs: LogOrSpan[] = [];
@@ -223,7 +225,7 @@ function buildLogs(nodes: readonly JourneyNode[], origin: Instant): LogColumns {
   nodes.forEach((node, i) => {
     const start = nanosBetween(parseInstant(node.start) ?? origin, origin);
     const correction = node.corrected_by_ns;
-    const timed = (node.logs ?? []).map((log) => ({
+    const timed = (ofNodes[i] ?? []).map((log) => ({
       log,
       time: timeOfLog(log.timestamp, origin, start - correction) + correction,
     }));

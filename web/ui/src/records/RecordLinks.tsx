@@ -5,18 +5,20 @@ import { useRef } from "react";
 import type { LogOrSpan } from "../api";
 import { CopyAction } from "../design/Copy";
 import { Icon } from "../design/Icon";
+import { storedRecord } from "../journey/events";
 import { useScope } from "../scope/ScopeProvider";
 
 export function RecordLinks({ record }: { record: LogOrSpan }) {
   const { tz } = useScope().search;
+  const { record_id: id, timestamp } = storedRecord(record);
   const link = useRef<HTMLAnchorElement>(null);
   return (
     <div className="flex flex-wrap gap-1.5">
       <Link
         ref={link}
         to="/record/$id"
-        params={{ id: record.record_id }}
-        search={{ at: record.timestamp, ...(tz && { tz }) }}
+        params={{ id }}
+        search={{ at: timestamp, ...(tz && { tz }) }}
         className="button"
       >
         <Icon name="log" /> Lines around

@@ -1,0 +1,80 @@
+// Turns the events of a span into logs, so that a journey lists, counts and finds both alike.
+
+import type { JourneyHead, JourneyNode, LogOrSpan, SpanEvent } from "../api";
+import { levelOf, levelOfText, type Level } from "../level";
+import { valueText } from "../text/value";
+
+/** An event is stored within its span, which therefore stands for it in links. */
+type EventLog = LogOrSpan & { span: LogOrSpan };
+
+const LEVEL_KEYS = ["level", "severity", "log.severity", "log.level"];
+/** Those of OpenTelemetry, and then those of OpenTracing. */
+const ERROR_KEYS = ["exception.message", "exception.type", "error.object", "error", "message"];
+
+/** Returns the logs of a node, and then the events of its span. */
+export function logsAndEvents({ logs = [], span }: JourneyNode): readonly LogOrSpan[] {
+  return span?.events?.length ? [...logs, ...eventLogs(span)] : logs;
+}
+
+export function eventLogs(span: LogOrSpan): LogOrSpan[] {
+  return (span.events ?? []).map((event, index) => logOfEvent(span, event, index));
+}
+
+function logOfEvent(span: LogOrSpan, event: SpanEvent, index: number): EventLog {
+  const { name, ...others } = event;
+  const level = levelOfEvent(event);
+  return {
+    ...others,
+    kind: "log",
+    record_id: `${span.record_id}.${index}`,
+    body: name || valueText(event.attributes["message"]),
+    ...(level !== "none" && { severity: level }),
+    service: span.service,
+    resource: span.resource,
+    scope: span.scope,
+    request_ids: span.request_ids,
+    ...(span.trace_id && { trace_id: span.trace_id }),
+    ...(span.span_id && { span_id: span.span_id }),
+    span,
+  };
+}
+
+function levelOfEvent({ name, attributes }: SpanEvent): Level {
+  const levels = LEVEL_KEYS.map((key) => levelOfText(valueText(attributes[key])));
+  const stated = levels.find((level) => level !== "none");
+  if (stated) return stated;
+  if (name !== "exception" && name !== "error") return "none";
+  const isHandled = valueText(attributes["exception.escaped"]) === "false";
+  return isHandled ? "warn" : "error";
+}
+
+export function isEvent(log: LogOrSpan): log is EventLog {
+  return "span" in log;
+}
+
+/** Returns the record that the server has for a row. */
+export function storedRecord(log: LogOrSpan): LogOrSpan {
+  return isEvent(log) ? log.span : log;
+}
+
+/** Returns what the last error event of a span says; empty if it has none. */
+export function errorEventText(span: LogOrSpan): string {
+  const isError = (log: LogOrSpan) => ["error", "fatal"].includes(levelOf(log));
+  const logs = eventLogs(span);
+  const event = logs.findLast(isError) ?? logs.findLast((log) => "error" in log.attributes);
+  if (!event) return "";
+  const detail = ERROR_KEYS.map((key) => event.attributes[key]).find((one) => one && one !== true);
+  return [...new Set([event.body, detail].map(valueText))].filter(Boolean).join(": ");
+}
+
+/** Counts the events of these nodes among the logs of their services. */
+export function withEventCounts(head: JourneyHead, nodes: readonly JourneyNode[]): JourneyHead {
+  const counts = new Map<string, number>();
+  for (const { service, span } of nodes)
+    counts.set(service, (counts.get(service) ?? 0) + (span?.events?.length ?? 0));
+  const services = head.services.map((service) => ({
+    ...service,
+    logs: service.logs + (counts.get(service.name) ?? 0),
+  }));
+  return { ...head, services };
+}
