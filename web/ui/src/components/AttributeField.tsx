@@ -1,4 +1,5 @@
-// Shows one attribute of a record. JSON, SQL and prompts take the full width, and stay text.
+// Shows one attribute of a record. JSON, SQL, prompts and long texts such as stack traces take the
+// full width, and stay text.
 
 import { useState } from "react";
 import type { Attributes, LogOrSpan } from "../api";
@@ -61,7 +62,7 @@ function Messages({ messages }: { messages: readonly PromptMessage[] }) {
   );
 }
 
-const LINES_SHOWN = 12;
+const LINES_SHOWN = 20;
 
 /** Shows the first lines of a text, and the others on demand. */
 function Lines({ text }: { text: string }) {

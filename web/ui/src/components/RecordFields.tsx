@@ -1,4 +1,4 @@
-// Every field of a record, in sections.
+// Every field of a record, in sections: what happened first and at full width, then where.
 
 import type { ReactNode } from "react";
 import type { Attributes, LogOrSpan, SpanEvent } from "../api";
@@ -22,15 +22,20 @@ interface RecordFieldsProps {
 
 export function RecordFields({ record, onFilter }: RecordFieldsProps) {
   const { attributes } = record;
-  const { statement, modelCall } = keysBySection(attributes);
+  const { error, statement, modelCall, others } = keysBySection(attributes);
   const own = { record, attributes, onFilter };
   return (
     <div className="@container space-y-4">
+      <AttributeSection title="Error" names={error} {...own} />
+      <Events title="Exceptions" events={record.events?.filter(isException)} />
       <AttributeSection title="Statement" names={statement} {...own} />
       <AttributeSection title="Model call" names={modelCall} {...own} />
+      <AttributeSection title="Attributes" names={others} {...own} />
+      <Dropped record={record} />
+      <Events title="Events" events={record.events?.filter((event) => !isException(event))} />
       <div className="grid items-start gap-4 @4xl:grid-cols-2">
-        <div className="space-y-4">
-          <OwnFields record={record} onFilter={onFilter} />
+        <div className="space-y-4 empty:hidden">
+          <Identity record={record} onFilter={onFilter} />
         </div>
         <div className="space-y-4">
           <AttributeSection
@@ -47,15 +52,15 @@ export function RecordFields({ record, onFilter }: RecordFieldsProps) {
             prefix={null}
             onFilter={onFilter}
           />
-          <More record={record} onFilter={onFilter} />
         </div>
       </div>
+      <More record={record} onFilter={onFilter} />
     </div>
   );
 }
 
-/** What only this record has. */
-function OwnFields({ record, onFilter }: RecordFieldsProps) {
+/** The names and ids of a record, and the traces that it links to. */
+function Identity({ record, onFilter }: RecordFieldsProps) {
   const ids = idEntries(record);
   return (
     <>
@@ -74,21 +79,6 @@ function OwnFields({ record, onFilter }: RecordFieldsProps) {
             >
               <JourneyLink id={id}>{visibleText(id)}</JourneyLink>
             </Field>
-          ))}
-        </Section>
-      )}
-      <AttributeSection
-        record={record}
-        title="Attributes"
-        attributes={record.attributes}
-        names={keysBySection(record.attributes).others}
-        onFilter={onFilter}
-      />
-      <Dropped record={record} />
-      {(record.events?.length ?? 0) > 0 && (
-        <Section title="Events">
-          {record.events?.map((event, i) => (
-            <EventFields key={`${event.timestamp}${event.name}${String(i)}`} event={event} />
           ))}
         </Section>
       )}
@@ -174,7 +164,14 @@ function More({ record, onFilter }: RecordFieldsProps) {
   return (
     <Section title="More">
       {present.map(([name, value]) => (
-        <Field record={record} key={name} name={name} value={value} onFilter={onFilter} />
+        <Field
+          record={record}
+          key={name}
+          name={name}
+          value={value}
+          isWide={name === "line"}
+          onFilter={onFilter}
+        />
       ))}
     </Section>
   );
@@ -216,6 +213,19 @@ function AttributeSection({ title, names, prefix = "", ...shared }: AttributeSec
     <Section title={title}>
       {shown.map((name) => (
         <AttributeField key={name} name={name} prefix={prefix} {...shared} />
+      ))}
+    </Section>
+  );
+}
+
+const isException = (event: SpanEvent) => event.name === "exception";
+
+function Events({ title, events = [] }: { title: string; events: SpanEvent[] | undefined }) {
+  if (events.length === 0) return null;
+  return (
+    <Section title={title}>
+      {events.map((event, i) => (
+        <EventFields key={`${event.timestamp}${event.name}${String(i)}`} event={event} />
       ))}
     </Section>
   );

@@ -1,4 +1,4 @@
-// All of a record below its row: the message, the exact time, every field.
+// All of a record below its row: the message, every field, the exact time.
 
 import type { LogOrSpan } from "../api";
 import { DataBlock } from "../components/Data";
@@ -63,8 +63,8 @@ export function RecordDetail({ record, words, zone, onFilter, isOnItsPage }: Rec
           </p>
         )}
       </div>
-      <ExactTime timestamp={record.timestamp} zone={zone} />
       <RecordFields record={record} onFilter={onFilter} />
+      <ExactTime timestamp={record.timestamp} zone={zone} />
     </div>
   );
 }
