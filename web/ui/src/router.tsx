@@ -102,7 +102,7 @@ const servicesRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/services",
   component: lazyPage(() => import("./services/ServicesPage"), "ServicesPage"),
-  validateSearch: validated("view", "sort", "focus", "steps"),
+  validateSearch: validated("view", "sort", "find", "focus", "steps"),
   beforeLoad: withRange,
 });
 

@@ -5,7 +5,7 @@ import { useMemo } from "react";
 interface SparkProps {
   values: readonly (number | null)[];
   /** The highest value of the scale; without it that of these values. */
-  max?: number;
+  max?: number | undefined;
   tone?: "quiet" | "error" | "warn";
   /** Bars outside of this part are drawn quietly. */
   from?: number;
@@ -15,6 +15,11 @@ interface SparkProps {
 
 /** More bars than this would be narrower than the gaps between them look good. */
 const GAPS_MAX = 24;
+
+/** Returns the `max` with which these sparks can be compared. */
+export function highestOf(sparks: readonly SparkProps["values"][]): number {
+  return sparks.flat().reduce<number>((most, value) => Math.max(most, value ?? 0), 0);
+}
 
 export function Spark({
   values,

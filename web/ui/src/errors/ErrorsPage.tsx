@@ -7,6 +7,7 @@ import { errorGroups, type ErrorsAnswer } from "../api";
 import { DataTable, type Sorting } from "../design/DataTable";
 import { Empty } from "../design/Empty";
 import { LoadingRows } from "../design/Loading";
+import { highestOf } from "../design/Spark";
 import { recordsPart } from "../query/edit";
 import { Notes } from "../query/Notes";
 import { QueryFailure, QueryProblem } from "../query/QueryProblem";
@@ -90,7 +91,8 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
   const { search, zone, go } = useScope();
   const { groups, total_groups: total } = answer;
   const rows = useMemo(() => foldGroups(groups), [groups]);
-  const columns = useMemo(() => groupColumns(rows, zone), [rows, zone]);
+  const trendMax = highestOf(rows.map((group) => group.trend));
+  const columns = useMemo(() => groupColumns(rows, zone, trendMax), [rows, zone, trendMax]);
   const more = LIMITS.find((one) => one > limit);
   return (
     <>
@@ -113,7 +115,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
               <GroupDetail group={group} />
             </>
           )}
-          narrow={(group) => <NarrowGroup group={group} zone={zone} />}
+          narrow={(group) => <NarrowGroup group={group} zone={zone} trendMax={trendMax} />}
         />
       )}
       {groups.length < total && (

@@ -19,7 +19,11 @@ const REQUESTS: Column<LeadingGroup> = {
   cell: (group) => <span className="font-medium">{group.requests.toLocaleString("en")}</span>,
 };
 
-export function groupColumns(groups: readonly LeadingGroup[], zone: Zone): Column<LeadingGroup>[] {
+export function groupColumns(
+  groups: readonly LeadingGroup[],
+  zone: Zone,
+  trendMax: number,
+): Column<LeadingGroup>[] {
   const time = (id: string, title: string, of: (group: ErrorGroup) => string) => ({
     id,
     title,
@@ -55,7 +59,7 @@ export function groupColumns(groups: readonly LeadingGroup[], zone: Zone): Colum
       id: "trend",
       title: "Trend",
       width: "96px",
-      cell: (group) => <Spark values={group.trend} tone="error" />,
+      cell: (group) => <Spark values={group.trend} max={trendMax} tone="error" />,
     },
     {
       id: "version",
@@ -99,7 +103,8 @@ export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
   );
 }
 
-export function NarrowGroup({ group, zone }: { group: LeadingGroup; zone: Zone }) {
+export function NarrowGroup(props: { group: LeadingGroup; zone: Zone; trendMax: number }) {
+  const { group, zone, trendMax } = props;
   return (
     <div className="text-sm">
       <Summary group={group} />
@@ -109,7 +114,7 @@ export function NarrowGroup({ group, zone }: { group: LeadingGroup; zone: Zone }
       </p>
       <p className="flex items-center gap-3 text-xs text-muted tabular-nums">
         <ServiceName name={group.service} className="flex-1" />
-        <Spark values={group.trend} tone="error" className="h-4 w-14 shrink-0" />
+        <Spark values={group.trend} max={trendMax} tone="error" className="h-4 w-14 shrink-0" />
         <TimeCell time={group.last_seen} zone={zone} />
       </p>
     </div>

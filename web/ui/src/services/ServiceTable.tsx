@@ -4,6 +4,7 @@ import { useSearch } from "@tanstack/react-router";
 import type { ServiceSummary } from "../api";
 import { DataTable, type Column, type Sorting } from "../design/DataTable";
 import { useScope } from "../scope/ScopeProvider";
+import { counted } from "../text/counted";
 import { formatAgo } from "../time/duration";
 import { ErrorsCell, LatencyCell, RateCell } from "./cells";
 import { describeChange, describeNumbers, formatLatency, rateTitle } from "./format";
@@ -13,26 +14,26 @@ import { useTrends, type Trend } from "./trends";
 
 type ServiceColumn = Column<ServiceSummary>;
 
-export function ServiceTable({ services }: { services: ServiceSummary[] }) {
+interface ServiceTableProps {
+  services: ServiceSummary[];
+  /** With those that the filter hides. They keep the scales and headings steady. */
+  all: ServiceSummary[];
+}
+
+export function ServiceTable({ services, all }: ServiceTableProps) {
   const { search, go } = useScope();
-  const { sort } = useSearch({ from: "/services" });
-  const trendOf = useTrends(services);
+  const { sort, find = "" } = useSearch({ from: "/services" });
+  const trendOf = useTrends(all);
   const sorting: Sorting = sort
     ? { id: sort.replace("-", ""), desc: sort.startsWith("-") }
     : { id: "change", desc: true };
   return (
     <DataTable
       label="Services"
-      columns={[
-        NAME,
-        CHANGE,
-        ...numberColumns(rateTitle(services), trendOf),
-        REQUESTS,
-        LAST_RECORD,
-      ]}
+      columns={[NAME, CHANGE, ...numberColumns(rateTitle(all), trendOf), REQUESTS, LAST_RECORD]}
       rows={services}
       rowKey={(service) => service.name}
-      placeKey={`services ${JSON.stringify(search)}`}
+      placeKey={`services ${JSON.stringify(search)} ${find}`}
       sorting={sorting}
       onSort={({ id, desc }) => go({ sort: `${desc ? "-" : ""}${id}` })}
       narrow={(service) => (
@@ -44,9 +45,10 @@ export function ServiceTable({ services }: { services: ServiceSummary[] }) {
       )}
       footer={
         <span>
-          {services.length} {services.length === 1 ? "service" : "services"}. Errors and latency are
-          those of requests; a service without any shows its records. Change is against the time
-          before, of the same length. Percentiles of many requests are off by at most 0.4 %.
+          {services.length < all.length && `${services.length} of `}
+          {counted(all.length, "service")}. Errors and latency are those of requests; a service
+          without any shows its records. Change is against the time before, of the same length.
+          Percentiles of many requests are off by at most 0.4 %.
         </span>
       }
     />

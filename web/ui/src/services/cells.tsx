@@ -13,10 +13,11 @@ interface NumberCellProps {
   before: string | null;
   isWorse?: boolean | null | undefined;
   values: readonly (number | null)[] | undefined;
+  max?: number | undefined;
   tone?: "quiet" | "error";
 }
 
-function NumberCell({ text, unit, before, isWorse, values, tone = "quiet" }: NumberCellProps) {
+function NumberCell({ text, unit, before, isWorse, values, max, tone = "quiet" }: NumberCellProps) {
   return (
     <span
       className="flex items-center justify-end gap-2"
@@ -25,7 +26,7 @@ function NumberCell({ text, unit, before, isWorse, values, tone = "quiet" }: Num
       {unit ? (
         <span className="text-xs text-faint">{unit}</span>
       ) : (
-        <Spark values={values ?? []} tone={tone} className="h-4 w-16 max-sm:hidden" />
+        <Spark values={values ?? []} max={max} tone={tone} className="h-4 w-16 max-sm:hidden" />
       )}
       <span
         className={`whitespace-nowrap sm:min-w-16 ${isWorse ? "font-semibold text-error" : ""}`}
@@ -63,6 +64,7 @@ export function ErrorsCell({ service, trend }: CellProps) {
       before={before && formatShare(before.errorShare)}
       isWorse={service.has_more_errors}
       values={trend?.errors}
+      max={trend?.errorsMax}
       tone="error"
     />
   );

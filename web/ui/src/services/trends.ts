@@ -2,6 +2,7 @@
 
 import { aggregate, type Scoped, type ServiceSummary, type TableAnswer, type Times } from "../api";
 import { numberOf } from "../charts/numbers";
+import { highestOf } from "../design/Spark";
 import { allOf, narrowable } from "../query/edit";
 import { useFittedTimes } from "../scope/FittedScope";
 import { useScope } from "../scope/ScopeProvider";
@@ -9,7 +10,12 @@ import { useAnswer } from "../scope/useAnswer";
 import { OF_RECORDS, OF_REQUESTS, type Counted } from "./requests";
 
 /** By bucket of time; null where nothing came. */
-export type Trend = Record<"count" | "errors" | "p95", (number | null)[]>;
+type Course = Record<"count" | "errors" | "p95", (number | null)[]>;
+
+export interface Trend extends Course {
+  /** The most errors that any service has in a bucket: the scale that all share. */
+  errorsMax: number;
+}
 
 const WIDTHS_S = [
   1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 10_800, 43_200, 86_400, 604_800,
@@ -23,11 +29,11 @@ function bucketSeconds({ start = "", end = "" }: Times): number {
 }
 
 /** Reads rows of time, service, count, errors and p95. */
-function byService({ rows }: TableAnswer, times: Times): Map<string, Trend> {
+function byService({ rows }: TableAnswer, times: Times): Map<string, Course> {
   const bucketAt = (time = "") => Date.parse(time) / 1000 / bucketSeconds(times);
   const first = Math.floor(bucketAt(times.start));
   const none = () => Array.from({ length: Math.ceil(bucketAt(times.end)) - first }, () => null);
-  const trends = new Map<string, Trend>();
+  const trends = new Map<string, Course>();
   for (const [time, service, count, errors, p95] of rows) {
     const name = String(service ?? "");
     const bucket = Math.floor(bucketAt(String(time))) - first;
@@ -63,6 +69,11 @@ export function useTrends(services: readonly ServiceSummary[]) {
   const hasRequests = (service: ServiceSummary) => service.requests > 0;
   const ofRequests = useTrendsOf(OF_REQUESTS, services.some(hasRequests));
   const ofRecords = useTrendsOf(OF_RECORDS, !services.every(hasRequests));
-  return (service: ServiceSummary): Trend | undefined =>
+  const courseOf = (service: ServiceSummary) =>
     (hasRequests(service) ? ofRequests : ofRecords)?.get(service.name);
+  const errorsMax = highestOf(services.map((service) => courseOf(service)?.errors ?? []));
+  return (service: ServiceSummary): Trend | undefined => {
+    const course = courseOf(service);
+    return course && { ...course, errorsMax };
+  };
 }
