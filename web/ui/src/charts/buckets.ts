@@ -17,7 +17,7 @@ interface Word {
   text: string;
 }
 
-const COUNTING = ["count", "rate"];
+const COUNTING = new Set(["count", "rate"]);
 /** The step of a query whose unit is below a millisecond, which no axis shows. */
 const STEP_MIN = 0.001;
 
@@ -27,8 +27,8 @@ export function bucketsOf(query: Query, columns: readonly string[]): Buckets | n
   if (!aggregation) return null;
   const width = aggregation[aggregation.findIndex(isKeyword("every")) + 1]?.text ?? "";
   const step = Math.max(STEP_MIN, (parseDuration(width) ?? 0) / 1e9);
-  const names = countNames(aggregation).map(plain);
-  return { step, counts: columns.filter((column) => names.includes(plain(column))) };
+  const names = new Set(countNames(aggregation).map(plain));
+  return { step, counts: columns.filter((column) => names.has(plain(column))) };
 }
 
 /** Whether a query ends in its only aggregation, to which `every` can be added. */
@@ -57,7 +57,7 @@ function stepsOf({ tokens, typed, records_end }: Query): Word[][] {
 /** The names of the calls that count. One within a formula, such as a share, does not. */
 function countNames(words: readonly Word[]): string[] {
   return words.flatMap(({ kind, text }, at) => {
-    const isCount = kind === "function" && COUNTING.includes(plain(text).split("(")[0] ?? "");
+    const isCount = kind === "function" && COUNTING.has(plain(text).split("(")[0] ?? "");
     const next = words[at + 1];
     const isInFormula = words[at - 1]?.kind === "operator" || next?.kind === "operator";
     if (!isCount || isInFormula) return [];

@@ -220,8 +220,8 @@ function AttributeSection({ title, names, prefix = "", ...shared }: AttributeSec
 
 const isException = (event: SpanEvent) => event.name === "exception";
 
-function Events({ title, events = [] }: { title: string; events: SpanEvent[] | undefined }) {
-  if (events.length === 0) return null;
+function Events({ title, events }: { title: string; events: SpanEvent[] | undefined }) {
+  if (!events?.length) return null;
   return (
     <Section title={title}>
       {events.map((event, i) => (

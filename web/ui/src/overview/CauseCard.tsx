@@ -3,11 +3,12 @@
 import { Link } from "@tanstack/react-router";
 import type { Cause, WhyAnswer } from "../api";
 import { TargetLink } from "../calls/TargetLink";
-import { Spark } from "../design/Spark";
+import { highestOf, Spark } from "../design/Spark";
 import { useScope } from "../scope/ScopeProvider";
 import { ServiceLink } from "../services/ServiceLink";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
+import { formatDuration } from "../time/duration";
 import { clockAt, instantOfMillis } from "../time/instant";
 import { Examples } from "./Examples";
 import { inReadingOrder, isOpaque } from "./fieldOrder";
@@ -30,7 +31,12 @@ function minute(time: string, round: (minutes: number) => number): string {
 
 const percent = (share: number) => `${Math.round(share * 100)} %`;
 
-export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }) {
+interface CauseCardProps {
+  cause: Cause;
+  answer: WhyAnswer;
+}
+
+export function CauseCard({ cause, answer }: CauseCardProps) {
   const { zone, search } = useScope();
   const clock = (time: string) => {
     const { date, time: ofDay } = clockAt(instantOfMillis(Date.parse(time)), zone);
@@ -71,14 +77,14 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
         </span>
       </h2>
       <p className="text-sm wrap-anywhere">{visibleText(cause.summary)}</p>
-      {cause.trend.some(Boolean) && (
-        <Spark
-          values={cause.trend}
-          tone={cause.kind === "errors" ? "error" : "warn"}
-          className="h-9 w-full"
-        />
-      )}
-      <Details cause={cause} range={{ ...tz, from: answer.start, to: answer.end }} />
+      {cause.trend.some(Boolean) && <Trend cause={cause} answer={answer} clock={clock} />}
+      <GoesWith fields={cause.fields} />
+      <details className="text-sm">
+        <summary className="cursor-pointer leading-6 text-muted">
+          Evidence, {percent(cause.confidence)} confidence
+        </summary>
+        <Details cause={cause} range={{ ...tz, from: answer.start, to: answer.end }} />
+      </details>
       <div className="mt-auto flex flex-wrap gap-2 pt-1">
         {comparison && (
           <Link
@@ -107,6 +113,36 @@ export function CauseCard({ cause, answer }: { cause: Cause; answer: WhyAnswer }
   );
 }
 
+/** The affected requests over the time range. All cards have the same scale. */
+function Trend({ cause, answer, clock }: CauseCardProps & { clock: (time: string) => string }) {
+  const max = highestOf(answer.causes.map((one) => one.trend));
+  const length = Date.parse(answer.end) - Date.parse(answer.start);
+  const middle = new Date(Date.parse(answer.start) + length / 2).toISOString();
+  const step = formatDuration((length * 1e6) / cause.trend.length);
+  return (
+    <div
+      className="incident-trend"
+      title={`Affected ${cause.has_ids ? "requests" : "logs"} in each ${step}`}
+    >
+      <p className="flex flex-col justify-between text-right">
+        <span>{max.toLocaleString("en")}</span>
+        <span>0</span>
+      </p>
+      <Spark
+        values={cause.trend}
+        max={max}
+        tone={cause.kind === "errors" ? "error" : "warn"}
+        className="h-12 w-full border-b border-line-strong"
+      />
+      <p className="col-start-2 flex justify-between">
+        <span>{clock(answer.start)}</span>
+        <span>{clock(middle)}</span>
+        <span>{clock(answer.end)}</span>
+      </p>
+    </div>
+  );
+}
+
 const TARGET_KINDS = new Set(["database", "cache", "queue", "model", "partner"]);
 const NAME_CLASS = "culprit-name font-semibold wrap-anywhere";
 
@@ -130,6 +166,29 @@ function CulpritName({ cause: { culprit, service }, q }: { cause: Cause; q: stri
   );
 }
 
+function GoesWith({ fields }: Pick<Cause, "fields">) {
+  if (fields.length === 0) return null;
+  return (
+    <dl className="incident-reason">
+      <div>
+        <dt>Goes with</dt>
+        <dd>
+          {inReadingOrder(fields).map(({ field, value, share, usual_share }) => (
+            <div key={`${field} ${value}`}>
+              <span className={isOpaque({ field, value }) ? "text-muted" : "font-semibold"}>
+                {visibleText(`${field} ${value}`)}
+              </span>{" "}
+              <span className="whitespace-nowrap text-muted">
+                {percent(share)} vs {percent(usual_share)}
+              </span>
+            </div>
+          ))}
+        </dd>
+      </div>
+    </dl>
+  );
+}
+
 interface DetailsProps {
   cause: Cause;
   /** The time range in which the server has counted the evidence. */
@@ -137,7 +196,7 @@ interface DetailsProps {
 }
 
 function Details({ cause, range }: DetailsProps) {
-  const { affected, alternative, confidence, culprit, fields, evidence } = cause;
+  const { affected, alternative, culprit, evidence } = cause;
   const [first, ...others] = evidence;
   const records = ({ query, count, requests }: Cause["evidence"][number]) => (
     <Link
@@ -157,13 +216,9 @@ function Details({ cause, range }: DetailsProps) {
           <dd className="line-clamp-3 font-mono text-xs">{visibleText(culprit.statement)}</dd>
         </div>
       )}
-      <div>
-        <dt>Confidence</dt>
-        <dd>{percent(confidence)}</dd>
-      </div>
       {first && (
         <div>
-          <dt>Evidence</dt>
+          <dt>Records</dt>
           <dd>
             {!cause.summary.includes(first.summary) && `${visibleText(first.summary)} `}
             {records(first)}
@@ -183,23 +238,6 @@ function Details({ cause, range }: DetailsProps) {
         <div>
           <dt>Affected</dt>
           <dd>{affected.map((one) => visibleText(one.service)).join(", ")}</dd>
-        </div>
-      )}
-      {fields.length > 0 && (
-        <div>
-          <dt>Goes with</dt>
-          <dd>
-            {inReadingOrder(fields).map(({ field, value, share, usual_share }) => (
-              <div key={`${field} ${value}`}>
-                <span className={isOpaque({ field, value }) ? "text-muted" : "font-semibold"}>
-                  {visibleText(`${field} ${value}`)}
-                </span>{" "}
-                <span className="whitespace-nowrap text-muted">
-                  {percent(share)} vs {percent(usual_share)}
-                </span>
-              </div>
-            ))}
-          </dd>
         </div>
       )}
       {first && first.journeys.length > 0 && (

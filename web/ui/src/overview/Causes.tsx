@@ -12,6 +12,7 @@ import { QueryNote } from "../services/QueryNote";
 import { visibleText } from "../text/visible";
 import { describeRange } from "../time/range";
 import { CauseCard } from "./CauseCard";
+import { LatestRecords } from "./LatestRecords";
 
 export function Causes() {
   const { range, zone, query } = useScope();
@@ -52,18 +53,27 @@ export function Causes() {
 /** The server compares two times. Errors that both have are no cause, but they are not nothing. */
 function titleOf(answer: WhyAnswer | undefined, when: string): string {
   if (!answer) return "Overview";
+  if (hasFirstRecords(answer)) return `Latest records of ${when}`;
   if (answer.verdict === "too_little_data") return `Too little data to judge ${when}`;
   const count = answer.causes.length;
   if (count === 0) return `No significant change in ${when}`;
   return `${count} ${count === 1 ? "incident" : "incidents"} in ${when}, by root cause`;
 }
 
+/** Whether there are records, but nothing to compare them with. */
+function hasFirstRecords({ verdict, requests }: WhyAnswer): boolean {
+  return verdict === "too_little_data" && requests > 0;
+}
+
 /** Without a cause, the notes are all that the server has found. */
-function NoCause({ answer: { summary, verdict, notes } }: { answer: WhyAnswer }) {
+function NoCause({ answer }: { answer: WhyAnswer }) {
+  const { summary, verdict, notes } = answer;
+  const isEarly = hasFirstRecords(answer);
   return (
     <>
+      {isEarly && <LatestRecords />}
       <p className="text-sm text-muted">
-        {summary}{" "}
+        {isEarly ? "Root causes appear here once there are enough records to compare." : summary}{" "}
         {verdict === "too_little_data" && (
           <Link to="/setup" search={{}} className="link underline">
             Send more data

@@ -22,6 +22,32 @@ export function snippets(hostname: string, origin: string, grpcPort: string): Sn
   -d '{"service":"hello","level":"info","message":"first light","request_id":"req-000001"}'`,
     },
     {
+      name: "Files",
+      about: "JSON or text logs, from files, folders or a pipe. needle detects their format.",
+      text: `needle send --url ${origin} --service shop /var/log/shop/
+
+kubectl logs -f deploy/shop | needle send --url ${origin} --service shop -`,
+    },
+    {
+      name: "Collector",
+      about:
+        "Follows log files with the OpenTelemetry Collector (contrib). In an existing Collector, add only the exporter, to the pipelines of logs and traces.",
+      text: `receivers:
+  file_log:                   # before version 0.149: filelog
+    include: [/var/log/shop/*.log]
+    preserve_leading_whitespaces: true    # stack traces are indented
+    resource:
+      service.name: shop
+exporters:
+  otlp_http/needle:           # before version 0.144: otlphttp/needle
+    endpoint: ${http}
+service:
+  pipelines:
+    logs:
+      receivers: [file_log]
+      exporters: [otlp_http/needle]`,
+    },
+    {
       name: "OTel environment",
       about: "Any application with an OpenTelemetry SDK or agent.",
       text: `export OTEL_SERVICE_NAME=checkout
