@@ -3,14 +3,17 @@
 import { useState } from "react";
 import { Icon } from "../design/Icon";
 import { Menu } from "../design/Menu";
+import { useMedia } from "../design/useMedia";
 import { clockAt, instantOfMillis, zoneName, type Zone } from "../time/instant";
 import {
+  describePoint,
   describeRange,
   parseTime,
   PRESETS,
   type ResolvedRange,
   type TimeRange,
 } from "../time/range";
+import { RangeMoves } from "./RangeMoves";
 import { ALL_TIME } from "./scope";
 import { useScope } from "./ScopeProvider";
 
@@ -21,6 +24,17 @@ interface RangeProps {
 }
 
 export function RangeMenu() {
+  // On a smaller screen, the search box needs the room.
+  const hasRoom = useMedia("(min-width: 1200px)");
+  return (
+    <div className="flex items-center gap-0.5">
+      <Choices hasMoves={!hasRoom} />
+      {hasRoom && <RangeMoves />}
+    </div>
+  );
+}
+
+function Choices({ hasMoves }: { hasMoves: boolean }) {
   const { range, times, zone, go, refresh } = useScope();
   return (
     <Menu
@@ -50,6 +64,11 @@ export function RangeMenu() {
         };
         return (
           <div className="grid w-[min(460px,calc(100vw-24px))] grid-cols-[150px_1fr]">
+            {hasMoves && (
+              <div className="col-span-2 flex justify-center gap-2 border-b border-line p-2">
+                <RangeMoves hasWords />
+              </div>
+            )}
             <div className="border-r border-line p-1">
               {PRESETS.map((preset) => (
                 <button
@@ -86,11 +105,15 @@ function clockTimes(range: TimeRange, { start, end }: ResolvedRange, zone: Zone)
 }
 
 function Absolute({ range, zone, onChange }: RangeProps) {
-  const [from, setFrom] = useState(range.from === ALL_TIME ? "" : range.from);
-  const [to, setTo] = useState(range.to);
+  const textOf = (time: string) => (time === ALL_TIME ? "" : describePoint(time, zone));
+  const [from, setFrom] = useState(textOf(range.from));
+  const [to, setTo] = useState(textOf(range.to));
   const now = Date.now();
-  const fromMillis = parseTime(from, zone, now);
-  const toMillis = parseTime(to, zone, now);
+  // A clock shows one hour twice when summer time ends, so an unchanged field keeps its moment.
+  const millisOf = (text: string, time: string) =>
+    parseTime(text === textOf(time) ? time : text, zone, now);
+  const fromMillis = millisOf(from, range.from);
+  const toMillis = millisOf(to, range.to);
   const valid =
     (from.trim() === "" || fromMillis !== null) && (to.trim() === "" || toMillis !== null);
   const backwards = fromMillis !== null && (toMillis ?? Infinity) <= fromMillis;

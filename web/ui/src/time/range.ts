@@ -91,6 +91,34 @@ export function shiftedPeriod({ start, end }: Period, by: number): Period {
   return { start: shift(from), end: shift(to) };
 }
 
+export type Move = "earlier" | "later" | "wider";
+
+/** Returns the range after a move, which never passes now; null if it cannot move so. */
+export function movedRange(times: ResolvedRange, move: Move, nowMillis: number): TimeRange | null {
+  if (times.start === undefined || times.end === undefined) return null;
+  const end = Date.parse(times.end);
+  const length = end - Date.parse(times.start);
+  if (length <= 0 || (move === "later" && end >= nowMillis)) return null;
+
+  const newLength = move === "wider" ? 2 * length : length;
+  const newEnd = end + { earlier: -1, later: 1, wider: 0.5 }[move] * length;
+  // A range that reaches now moves with the clock.
+  if (move !== "earlier" && newEnd >= nowMillis) return { from: relativeText(newLength), to: "" };
+
+  // The milliseconds of the moment at which a page was opened mean nothing to its reader.
+  const to = length >= 60_000 ? Math.floor(newEnd / 1000) * 1000 : newEnd;
+  const iso = (millis: number) => new Date(Math.max(0, millis)).toISOString();
+  return { from: iso(to - newLength), to: iso(to) };
+}
+
+/** "2h", "90s". A day is "24h", like its preset. */
+function relativeText(millis: number): string {
+  const seconds = Math.ceil(millis / 1000);
+  if (seconds > 86_400 && seconds % 86_400 === 0) return `${seconds / 86_400}d`;
+  if (seconds % 3600 === 0) return `${seconds / 3600}h`;
+  return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
+}
+
 /** "Last hour", "2026-11-20 14:00 → 15:00". */
 export function describeRange(range: TimeRange, zone: Zone): string {
   const preset =
@@ -103,7 +131,8 @@ export function describeRange(range: TimeRange, zone: Zone): string {
   return `${from} → ${sameDay ? to.slice(11) : to}`;
 }
 
-function describePoint(text: string, zone: Zone): string {
+/** Writes a point in time as the clock of `zone` shows it, and leaves other texts as they are. */
+export function describePoint(text: string, zone: Zone): string {
   const instant = parseInstant(text.trim());
   if (!instant) return text.trim();
   const clock = clockAt(instant, zone);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { formatAgo, formatDuration, formatSigned, parseDuration, timeStep } from "./duration";
 import { clockAt, instantOfMillis, isZone, nanosBetween, parseInstant } from "./instant";
-import { describeRange, parseTime, resolveRange } from "./range";
+import { describeRange, movedRange, parseTime, resolveRange } from "./range";
 
 const at = (text: string) => {
   const instant = parseInstant(text);
@@ -72,6 +72,19 @@ describe("durations", () => {
 
 describe("ranges", () => {
   const now = Date.UTC(2026, 10, 20, 14, 0);
+
+  it.each([
+    ["13:00", "14:00", "earlier", "2026-11-20 12:00 → 13:00"],
+    ["11:00", "12:00", "later", "2026-11-20 12:00 → 13:00"],
+    ["11:00", "12:00", "wider", "2026-11-20 10:30 → 12:30"],
+    ["12:30", "13:30", "later", "Last hour"],
+    ["13:00", "14:00", "wider", "Last 2h"],
+    ["13:00", "14:00", "later", null],
+    ["", "13:00", "earlier", null],
+  ] as const)("moves %s to %s %s", (from, to, move, expected) => {
+    const moved = movedRange(resolveRange({ from, to }, "UTC", now), move, now);
+    expect(moved && describeRange(moved, "UTC")).toBe(expected);
+  });
 
   it.each([
     ["15m", "2026-11-20T13:45:00.000Z"],
