@@ -2,6 +2,7 @@
 
 import { BASE } from "./base";
 import { noteAnswer } from "./partial";
+import { timeoutOf } from "./patience";
 import type { AnswerOf, BodyOf, Method, ParametersOf, PathWith } from "./schema";
 
 /** An answer that is not 2xx, or no answer at all (`status` 0). */
@@ -89,7 +90,7 @@ export async function get<P extends PathWith<"get">>(
   let response: Response;
   let text: string;
   try {
-    response = await fetch(address(path, parameters), {
+    response = await fetch(fill(path, { ...timeoutOf(path), ...parameters }), {
       signal: signal ?? null,
       headers: { accept: "application/json" },
     });
@@ -132,12 +133,15 @@ export async function send<M extends Exclude<Method, "get">, P extends PathWith<
   body?: BodyOf<M, P>,
   signal?: AbortSignal,
 ): Promise<AnswerOf<M, P>> {
-  const response = await fetch(fill(path, parameters), {
-    method: method.toUpperCase(),
-    headers: body === undefined ? {} : { "content-type": "application/json" },
-    body: body === undefined ? null : JSON.stringify(body),
-    signal: signal ?? null,
-  }).catch((cause: unknown) => {
+  const response = await fetch(
+    fill(path, { ...(path === "/api/v1/sql" && timeoutOf(path)), ...parameters }),
+    {
+      method: method.toUpperCase(),
+      headers: body === undefined ? {} : { "content-type": "application/json" },
+      body: body === undefined ? null : JSON.stringify(body),
+      signal: signal ?? null,
+    },
+  ).catch((cause: unknown) => {
     if (signal?.aborted) throw cause;
     throw new ApiError(0, `Can't reach needle at ${location.host}.`);
   });

@@ -43,6 +43,10 @@ export function copyPartial(from: object, to: object): void {
   byQuery.set(to, byQuery.get(from) ?? []);
 }
 
+export function isCutByTimeout(query: object): boolean {
+  return byQuery.get(query)?.some((one) => one.covered) ?? false;
+}
+
 /** Why answers that the page shows are partial. The answer that begins latest comes first. */
 export function partialReasons(cache: QueryCache): string[] {
   const shown = cache.findAll({ type: "active" });

@@ -2,7 +2,8 @@
 
 import { notifyManager, useQueryClient, type QueryCache } from "@tanstack/react-query";
 import { useCallback, useSyncExternalStore } from "react";
-import { partialReasons } from "../api/partial";
+import { isCutByTimeout, partialReasons } from "../api/partial";
+import { isTimeout, WaitLonger } from "../design/WaitLonger";
 import { isCarriedOver } from "../scope/carryOver";
 import { visibleText } from "../text/visible";
 
@@ -17,12 +18,18 @@ export function AnswerWarnings() {
 
 function failedRefresh(cache: QueryCache): string | undefined {
   const stale = cache.findAll({ type: "active", predicate: isCarriedOver });
-  return stale.find((query) => query.state.error)?.state.error?.message;
+  const error = stale.find((query) => query.state.error)?.state.error;
+  return isTimeout(error) ? "the query timed out" : error?.message;
 }
 
 function partialAnswers(cache: QueryCache): string | undefined {
   const [first, ...others] = partialReasons(cache);
   return first && first + (others.length > 0 ? ` (and ${others.length} more)` : "");
+}
+
+function hasTimeout(cache: QueryCache): boolean {
+  const shown = cache.findAll({ type: "active" });
+  return shown.some((query) => isCutByTimeout(query) || isTimeout(query.state.error));
 }
 
 function Warning({ lead, reasonIn }: { lead: string; reasonIn: typeof failedRefresh }) {
@@ -32,11 +39,13 @@ function Warning({ lead, reasonIn }: { lead: string; reasonIn: typeof failedRefr
     [cache],
   );
   const reason = useSyncExternalStore(subscribe, () => reasonIn(cache));
+  const canWait = useSyncExternalStore(subscribe, () => hasTimeout(cache));
   if (reason === undefined) return null;
   return (
     <p role="status" className="shrink-0 bg-warn-soft px-4 py-1.5 text-sm text-warn">
       <span className="font-medium">{lead}</span>
       <bdi className="data">{visibleText(reason)}</bdi>
+      {canWait && <WaitLonger className="button ml-3 h-6" />}
     </p>
   );
 }
