@@ -1,13 +1,14 @@
-// The services of the scope, as the server counts and ranks them. Every page takes the numbers of a
+// The services of the scope, as the server counts and compares them. Every page takes the numbers of a
 // service from this one answer.
 
 import { servicesByChange, type Scoped, type ServiceSummary } from "../api";
 import { narrowable } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
+import { byHarm } from "./harm";
 
 export interface Services {
-  /** The largest change for the worse first; then by errors, and by traffic. */
+  /** The most harm first; then by errors, and by traffic. */
   ranked: ServiceSummary[];
   /** Those with records only in the time before. */
   silent: string[];
@@ -15,7 +16,7 @@ export interface Services {
 }
 
 function byAttention(a: ServiceSummary, b: ServiceSummary): number {
-  return (b.change ?? 0) - (a.change ?? 0) || b.errors - a.errors || b.rate - a.rate;
+  return byHarm(a, b) || b.errors - a.errors || b.rate - a.rate;
 }
 
 async function load(scoped: Scoped, signal: AbortSignal): Promise<Services> {

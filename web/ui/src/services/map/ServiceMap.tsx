@@ -1,4 +1,4 @@
-// Who calls whom: around the service that changed most, as a map and as a list.
+// Who calls whom: around the service that does the most harm, as a map and as a list.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";

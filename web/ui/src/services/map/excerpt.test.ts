@@ -34,7 +34,9 @@ const graph = (edges: GraphEdge[]): GraphAnswer => ({
   completeness: COMPLETE,
 });
 
-const changed = (name: string) => [{ name, change: 5 } as ServiceSummary];
+const changed = (name: string) => [
+  { name, requests: 1, failed_share: 0, change: 5 } as ServiceSummary,
+];
 
 function columnsAround(all: GraphAnswer, focus: string, steps: number, order?: string[]) {
   const around = { focus, steps, perColumn: 2, order: order ?? byImportance(all, []) };

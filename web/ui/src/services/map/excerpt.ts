@@ -5,6 +5,7 @@
 // folds the others into one box.
 
 import type { GraphAnswer, GraphEdge, GraphNode, ServiceSummary } from "../../api";
+import { byHarm } from "../harm";
 
 export interface Excerpt {
   nodes: GraphNode[];
@@ -35,19 +36,22 @@ export function wholeOf({ nodes, edges }: GraphAnswer): Excerpt {
   return { nodes, edges, columns: null };
 }
 
-/** The services that have calls: those that changed first, then the failing, then the busy. */
+/** The services that have calls: those that do harm first, then the failing, then the busy. */
 export function byImportance(graph: GraphAnswer, services: readonly ServiceSummary[]): string[] {
-  const changes = new Map(services.map((service) => [service.name, service.change ?? 0]));
+  const summaries = new Map(services.map((service) => [service.name, service]));
+  const summaryOf = (node: GraphNode) => summaries.get(node.service);
   const calls = new Map<string, number>();
   for (const edge of graph.edges) {
     for (const end of [edge.caller, edge.callee])
       calls.set(end, (calls.get(end) ?? 0) + edge.calls);
   }
-  const more = (numbers: Map<string, number>, a: GraphNode, b: GraphNode) =>
-    (numbers.get(b.service) ?? 0) - (numbers.get(a.service) ?? 0);
+  const callsOf = (node: GraphNode) => calls.get(node.service) ?? 0;
   return graph.nodes
     .filter((node) => calls.has(node.service))
-    .sort((a, b) => more(changes, a, b) || b.errors - a.errors || more(calls, a, b))
+    .sort(
+      (a, b) =>
+        byHarm(summaryOf(a), summaryOf(b)) || b.errors - a.errors || callsOf(b) - callsOf(a),
+    )
     .map((node) => node.service);
 }
 
