@@ -147,6 +147,42 @@ async function errorsAndHistory(page) {
   await assertUsable(page, "a release");
 }
 
+async function chartsAndRanges(page) {
+  // The records came in bursts, and the bucket of 30 minutes ago has none.
+  await open(page, "explore", { q: `${ALL} | count() every 1m` });
+  const chart = page.getByRole("slider", { name: /^Counts over time/ });
+  await chart.press("End");
+  for (let i = 0; i < 3; i += 1) await chart.press("PageUp");
+  assert.equal(await chart.getAttribute("aria-valuetext"), "count 0");
+
+  await open(page, "explore", { q: ALL, view: "chart" });
+  await page.getByRole("combobox", { name: "Show" }).selectOption("rate()");
+  await page.getByText("| rate() by service every 30s").waitFor();
+  await page.getByTitle("Zoom out").click();
+  await page.getByText("| rate() by service every 1m").waitFor();
+
+  await open(page, "explore", { from: "2026-07-01T10:00:00Z", to: "2026-07-01T11:00:00Z" });
+  await page.getByTitle("Earlier").click();
+  await page.getByText("2026-07-01 11:00 → 12:00").click();
+  assert.equal(await page.getByRole("textbox", { name: /^From/ }).inputValue(), "2026-07-01 11:00");
+}
+
+async function timeout(page, complaints) {
+  const error = { code: "timeout", message: "timed out" };
+  const isUsual = (url) => url.pathname === "/api/v1/services" && !url.searchParams.has("timeout");
+  await page.route(isUsual, (route) => route.fulfill({ status: 504, json: { error } }));
+  await open(page, "services");
+  await page.getByText("Wait longer").click();
+  const table = page.getByRole("table", { name: "Services" });
+  await table.getByText(SHOP).waitFor();
+  complaints.splice(0, Infinity, ...complaints.filter((one) => !one.includes("504")));
+
+  await page.getByPlaceholder("Filter by name").fill(`${batch} cart`);
+  await page.getByText("No service with this name").waitFor();
+  await page.getByPlaceholder("Filter by name").fill(batch.toUpperCase());
+  await table.getByText(SHOP).waitFor();
+}
+
 async function boardOfTwo(page, complaints) {
   await open(page, "explore", { q: `${ALL} | count() every 5m` });
   await button(page, "Add to board").click();
@@ -253,6 +289,8 @@ try {
   );
   await onPage("results stay in an outage, and a page opens after it", outage);
   await onPage("errors lead to their records and the release", errorsAndHistory);
+  await onPage("counts are zero between bursts, and the step follows the range", chartsAndRanges);
+  await onPage("a query that timed out gets more time, and a service is found", timeout);
   await onPage("two people edit a board and lose nothing", boardOfTwo);
   await onPage("a board is exported, imported, renamed and deleted", boardAsFile, PHONE);
   await onPage("a phone selects a time and keeps searches", phone, PHONE);

@@ -33,6 +33,8 @@ try {
     const arrived = page.getByRole("list", { name: "What has arrived" }).getByRole("listitem");
     await arrived.filter({ hasText: "Request IDs in logs" }).getByText("Received").waitFor();
     await arrived.filter({ hasText: "Traces" }).getByText("None yet").waitFor();
+    await page.getByRole("link", { name: "Overview", exact: true }).click();
+    await page.getByRole("region", { name: "Latest records" }).getByText("first light").waitFor();
     await page.getByRole("link", { name: "Explore" }).click();
     const row = page.getByRole("table", { name: "Journeys" }).getByRole("link").first();
     await row.click();

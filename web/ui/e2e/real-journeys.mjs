@@ -18,6 +18,7 @@ import {
   onPage,
   poll,
 } from "./browser.mjs";
+import { resource, sendRecords } from "./kinds/otlp.mjs";
 import { replayRealApp } from "./kinds/real-app.mjs";
 
 const WIDE = { width: 1440, height: 900 };
@@ -175,6 +176,30 @@ async function asAFile(page) {
   }
 }
 
+/** A service that logs into its spans, as those of Jaeger's example HotROD do. */
+async function eventsAsLogs(page) {
+  const time = Date.now() - 60_000;
+  const trace = "5c0ffee5c0ffee5c0ffee5c0ffee5c0f";
+  const events = [
+    { time: time + 1, name: "Searching for nearby drivers" },
+    { time: time + 30, name: "redis timeout", attributes: { level: "error", driver_id: "T7" } },
+  ];
+  const span = { time, ms: 31, name: "GetDriver", trace, id: "00000000000000a1", error: "" };
+  await sendRecords(base, [{ ...span, resource: resource("driver"), events }]);
+
+  await page.goto(`${base}/journey/${trace}`);
+  await page.getByText("1 span · 2 logs").waitFor();
+  await page.getByPlaceholder("Find").fill("driver_id");
+  await page.getByText("– of 1").waitFor();
+  await rowWith(page, "GetDriver").click();
+  await detailsOf(page).getByRole("alert").getByText("redis timeout").waitFor();
+
+  await page.getByText("Log", { exact: true }).click();
+  await page.getByRole("table", { name: "Log" }).getByText("nearby drivers").click();
+  await page.getByText("Lines around").click();
+  await page.getByRole("complementary").getByText("GetDriver").first().waitFor();
+}
+
 try {
   await replayRealApp(base);
   await poll("the line of nginx", async () => {
@@ -187,6 +212,7 @@ try {
   await onPage("a failure comes first, and middleware is folded", failureFirst);
   await onPage("a prompt shows by role, below its token counts", promptByRole);
   await onPage("a journey is a file that opens without a server", asAFile);
+  await onPage("the events of a span are logs", eventsAsLogs);
 } finally {
   await browser.close();
 }

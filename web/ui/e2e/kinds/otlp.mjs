@@ -2,7 +2,7 @@
 //
 // Every record has a `resource`, a `time` in milliseconds, and perhaps `attributes`. A log has
 // `level` and `message`. A span has `name`, `trace`, `id` and `ms`, and perhaps `parent`, `kind`
-// and `error`, the text of its status.
+// and `error`, the text of its status. Its `events` have a `time`, a `name` and `attributes`.
 
 const SEVERITIES = { info: 9, warn: 13, error: 17 };
 const SPAN_KINDS = { server: 2, client: 3 };
@@ -39,7 +39,7 @@ function logOf({ time, level, message, trace, span, attributes }) {
   };
 }
 
-function spanOf({ time, ms, name, trace, id, parent, kind, error, attributes }) {
+function spanOf({ time, ms, name, trace, id, parent, kind, error, attributes, events = [] }) {
   return {
     traceId: trace,
     spanId: id,
@@ -50,6 +50,11 @@ function spanOf({ time, ms, name, trace, id, parent, kind, error, attributes }) 
     endTimeUnixNano: nanos(time + ms),
     status: error === undefined ? {} : { code: STATUS_ERROR, message: error },
     attributes: keyValues(attributes),
+    events: events.map((event) => ({
+      timeUnixNano: nanos(event.time),
+      name: event.name,
+      attributes: keyValues(event.attributes),
+    })),
   };
 }
 
