@@ -148,7 +148,7 @@ async function errorsAndHistory(page) {
 }
 
 async function chartsAndRanges(page) {
-  // The records came in bursts, and the bucket of 30 minutes ago has none.
+  // The records came in bursts, and none came 30 minutes ago.
   await open(page, "explore", { q: `${ALL} | count() every 1m` });
   const chart = page.getByRole("slider", { name: /^Counts over time/ });
   await chart.press("End");
@@ -163,7 +163,7 @@ async function chartsAndRanges(page) {
 
   await open(page, "explore", { from: "2026-07-01T10:00:00Z", to: "2026-07-01T11:00:00Z" });
   await page.getByTitle("Earlier").click();
-  await page.getByText("2026-07-01 11:00 → 12:00").click();
+  await page.getByRole("banner").getByText("2026-07-01 11:00 → 12:00").click();
   assert.equal(await page.getByRole("textbox", { name: /^From/ }).inputValue(), "2026-07-01 11:00");
 }
 

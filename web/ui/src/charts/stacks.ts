@@ -6,6 +6,8 @@ import type { Series } from "./numbers";
 
 /** The share of its bucket that a bar fills. */
 const BAR_SHARE = 0.86;
+/** Narrower buckets have no space between them, which would look like stripes. */
+const SPACED_PIXELS_MIN = 4;
 
 /** Returns for each series the heights at which its bars end. */
 export function stackedTops(series: readonly Series[]): number[][] {
@@ -29,7 +31,9 @@ export function drawStacks(
   const [xs, ...tops] = plot.data;
   const stacks = [...new Set(columns)].sort((a, b) => a - b);
   const bucketWidth = plot.valToPos(step, "x", true) - plot.valToPos(0, "x", true);
-  const width = (bucketWidth * BAR_SHARE) / stacks.length;
+  const share = bucketWidth < SPACED_PIXELS_MIN * devicePixelRatio ? 1 : BAR_SHARE;
+  const width = (bucketWidth * share) / stacks.length;
+  const drawnWidth = share === 1 ? Math.ceil(width) : Math.max(1, Math.floor(width));
   const pixelOf = (value: number) => Math.round(plot.valToPos(value, "y", true));
 
   ctx.save();
@@ -47,7 +51,7 @@ export function drawStacks(
       // One record beside a million still has a pixel.
       const height = Math.max(1, pixelOf(bottom) - pixelOf(top));
       const left = Math.round(plot.valToPos(x, "x", true) + offset);
-      ctx.fillRect(left, pixelOf(bottom) - height, Math.max(1, Math.floor(width)), height);
+      ctx.fillRect(left, pixelOf(bottom) - height, drawnWidth, height);
     });
   });
   ctx.restore();

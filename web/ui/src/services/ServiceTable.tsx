@@ -1,4 +1,4 @@
-// All services in a table, at first by their change for the worse.
+// All services in a table, at first by the harm of their change.
 
 import { useSearch } from "@tanstack/react-router";
 import type { ServiceSummary } from "../api";
@@ -27,10 +27,12 @@ export function ServiceTable({ services, all }: ServiceTableProps) {
   const sorting: Sorting = sort
     ? { id: sort.replace("-", ""), desc: sort.startsWith("-") }
     : { id: "change", desc: true };
+  // The services come in the order of their harm.
+  const change: ServiceColumn = { ...CHANGE, sortBy: (service) => -all.indexOf(service) };
   return (
     <DataTable
       label="Services"
-      columns={[NAME, CHANGE, ...numberColumns(rateTitle(all), trendOf), REQUESTS, LAST_RECORD]}
+      columns={[NAME, change, ...numberColumns(rateTitle(all), trendOf), REQUESTS, LAST_RECORD]}
       rows={services}
       rowKey={(service) => service.name}
       placeKey={`services ${JSON.stringify(search)} ${find}`}
@@ -73,7 +75,6 @@ const CHANGE: ServiceColumn = {
   title: "Change",
   width: "minmax(0, 1fr)",
   wideOnly: true,
-  sortBy: (service) => service.change ?? 0,
   cell: (service) => (
     <span className="text-muted" title={describeChange(service)}>
       {describeChange(service)}
