@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test soak interop test-deploy test-loggers test-packages test-real-app test-senders docs readme record-real-app record-release
+.PHONY: help run build install dist lint check test soak interop test-browsers test-deploy test-loggers test-packages test-real-app test-senders docs readme record-real-app record-release
 .PHONY: base bench-quick
 .PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
@@ -77,8 +77,12 @@ soak: system-tools ## random campaigns, long tests, and MINUTES=60 as in product
 	@echo "SEED=$(SEED)"
 	@DURATION=$(or $(DURATION),120) NEXTEST_PROFILE=soak $(RUNNER) soak $(SELECTION)
 
-interop: system-tools ## tests with real SDKs, loggers, log drivers and object stores, an instrumented application, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
+interop: system-tools ## tests with real SDKs, loggers, log drivers and object stores, an instrumented application, Firefox and WebKit, readers of Parquet, public data, the packages and the deployments; DATA=folder IN=suite ONLY=text
 	@$(WITH_DATA) $(RUNNER) interop $(SELECTION)
+
+test-browsers: $(if $(PROGRAM),,build) ## uses the UI in Firefox and WebKit, with the program of the tests or PROGRAM=file
+	@sh tests/tools.sh interop
+	@sh tests/browsers/run.sh "$(or $(PROGRAM),$(DEV_PROGRAM))"
 
 test-deploy: $(if $(PROGRAM),,build) ## runs the compose files, the chart, Terraform and the alert rules, with the program of the tests or PROGRAM=file
 	@sh tests/tools.sh interop

@@ -75,6 +75,7 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
             ("real loggers", command("make", "test-loggers")),
             ("real senders", command("make", "test-senders")),
             ("real application", command("make", "test-real-app")),
+            ("Firefox and WebKit", command("make", "test-browsers")),
             ("packages", command("make", "test-packages")),
             ("deployments", command("make", "test-deploy")),
         ]
