@@ -76,11 +76,15 @@ function Panel({ id, label, align, root, close, dismiss, children }: PanelProps)
     const outside = (event: Event) => {
       if (!root.current?.contains(event.target as Node)) dismiss();
     };
+    // A click on a label, or in Safari on a button, gives the focus to an element around the menu.
+    const focused = (event: Event) => {
+      if (!(event.target as Node).contains(root.current)) outside(event);
+    };
     document.addEventListener("pointerdown", outside);
-    document.addEventListener("focusin", outside);
+    document.addEventListener("focusin", focused);
     return () => {
       document.removeEventListener("pointerdown", outside);
-      document.removeEventListener("focusin", outside);
+      document.removeEventListener("focusin", focused);
     };
   }, [root, dismiss]);
   return (
