@@ -7,8 +7,8 @@ import type { Zone } from "../time/instant";
 import { formatCount, inZone, timeAxis, valueAxis } from "./axes";
 import {
   describeCounts,
+  describeLayer,
   describeTimes,
-  LAYER_WORDS,
   LAYERS,
   piecesOf,
   type Bars,
@@ -92,7 +92,7 @@ export function VolumeChart(props: VolumeChartProps) {
               className="chart-key"
               style={{ "--key": `var(--${COLORS[layer]})` } as React.CSSProperties}
             >
-              {totals[layer].toLocaleString("en")} {LAYER_WORDS[layer]}
+              {describeLayer(layer, totals[layer])}
             </span>
           ))}
         </span>

@@ -10,7 +10,7 @@ import { clockAt, instantOfMillis, parseInstant, type Zone } from "../time/insta
 export const LAYERS = ["error", "warn", "info", "debug", "span", "none"] as const;
 export type Layer = (typeof LAYERS)[number];
 
-export const LAYER_WORDS: Record<Layer, string> = {
+const LAYER_WORDS: Record<Layer, string> = {
   error: "errors",
   warn: "warnings",
   info: "info",
@@ -141,11 +141,15 @@ export function describeTimes(from: number, until: number, zone: Zone): string {
   return `${begin.date} ${short(begin.time)} – ${end.date === begin.date ? "" : `${end.date} `}${short(end.time)}`;
 }
 
+/** "1 error", "9 warnings". */
+export function describeLayer(layer: Layer, count: number): string {
+  const words = LAYER_WORDS[layer];
+  return `${count.toLocaleString("en")} ${count === 1 ? words.replace(/s$/, "") : words}`;
+}
+
 /** "188 records: 3 errors, 9 warnings, 176 spans". */
 export function describeCounts(count: number, layers: Record<Layer, number>): string {
-  const parts = LAYERS.filter((layer) => layers[layer] > 0).map(
-    (layer) =>
-      `${layers[layer].toLocaleString("en")} ${layers[layer] === 1 ? LAYER_WORDS[layer].replace(/s$/, "") : LAYER_WORDS[layer]}`,
-  );
+  const present = LAYERS.filter((layer) => layers[layer] > 0);
+  const parts = present.map((layer) => describeLayer(layer, layers[layer]));
   return `${count.toLocaleString("en")} ${count === 1 ? "record" : "records"}${parts.length > 0 ? `: ${parts.join(", ")}` : ""}`;
 }
