@@ -326,7 +326,7 @@ function SubtreeLogs({
                 <LevelWord level={LEVELS[model.logLevel[~row] ?? 0] ?? "none"} />
                 <span className="truncate">{visibleText(model.logs[~row]?.service ?? "")}</span>
               </span>
-              <span className="line-clamp-3 wrap-anywhere">
+              <span className="block truncate">
                 <Message record={model.logs[~row] as LogOrSpan} words={[]} />
               </span>
             </button>
