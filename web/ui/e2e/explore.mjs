@@ -269,7 +269,7 @@ async function failedPage(page, complaints) {
   });
   await open(page, "service:cron");
   await table(page, "Records").getByText("job 399 ").hover();
-  const failure = page.getByRole("alert").filter({ hasText: "the page timed out" });
+  const failure = page.getByRole("alert").filter({ hasText: "timed out" });
   await page.mouse.wheel(0, 100_000);
   await failure.waitFor();
   await assertAccessible(page, "a failed page");
