@@ -113,9 +113,10 @@ export function CauseCard({ cause, answer }: CauseCardProps) {
   );
 }
 
-/** The affected requests over the time range. All cards have the same scale. */
+/** The affected requests over the time range. The cards of one kind have the same scale. */
 function Trend({ cause, answer, clock }: CauseCardProps & { clock: (time: string) => string }) {
-  const max = highestOf(answer.causes.map((one) => one.trend));
+  const alike = answer.causes.filter((one) => one.kind === cause.kind);
+  const max = highestOf(alike.map((one) => one.trend));
   const length = Date.parse(answer.end) - Date.parse(answer.start);
   const middle = new Date(Date.parse(answer.start) + length / 2).toISOString();
   const step = formatDuration((length * 1e6) / cause.trend.length);
@@ -209,7 +210,7 @@ function Details({ cause, range }: DetailsProps) {
     </Link>
   );
   return (
-    <dl className="incident-reason">
+    <dl className="incident-reason mt-1.5">
       {culprit?.statement && (
         <div>
           <dt>Statement</dt>
