@@ -4,8 +4,9 @@ import type { JourneyHead, JourneyNode, LogOrSpan, SpanEvent } from "../api";
 import { levelOf, levelOfText, type Level } from "../level";
 import { valueText } from "../text/value";
 
-/** An event is stored within its span, which therefore stands for it in links. */
-type EventLog = LogOrSpan & { span: LogOrSpan };
+/** The key of an event's span, which stands for it in links. A copy as JSON leaves a symbol out. */
+const SPAN = Symbol("span");
+type EventLog = LogOrSpan & { [SPAN]: LogOrSpan };
 
 const LEVEL_KEYS = ["level", "severity", "log.severity", "log.level"];
 /** Those of OpenTelemetry, and then those of OpenTracing. */
@@ -35,7 +36,7 @@ function logOfEvent(span: LogOrSpan, event: SpanEvent, index: number): EventLog 
     request_ids: span.request_ids,
     ...(span.trace_id && { trace_id: span.trace_id }),
     ...(span.span_id && { span_id: span.span_id }),
-    span,
+    [SPAN]: span,
   };
 }
 
@@ -49,12 +50,12 @@ function levelOfEvent({ name, attributes }: SpanEvent): Level {
 }
 
 export function isEvent(log: LogOrSpan): log is EventLog {
-  return "span" in log;
+  return SPAN in log;
 }
 
 /** Returns the record that the server has for a row. */
 export function storedRecord(log: LogOrSpan): LogOrSpan {
-  return isEvent(log) ? log.span : log;
+  return isEvent(log) ? log[SPAN] : log;
 }
 
 /** Returns what the last error event of a span says; empty if it has none. */
