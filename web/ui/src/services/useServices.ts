@@ -1,5 +1,5 @@
-// The services of the scope, as the server counts and compares them. Every page takes the numbers of a
-// service from this one answer.
+// The services of the scope, as the server counts and compares them. Every page takes the numbers
+// of a service from this one answer.
 
 import { servicesByChange, type Scoped, type ServiceSummary } from "../api";
 import { narrowable } from "../query/edit";
