@@ -83,7 +83,18 @@ const exploreRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/explore",
   component: lazyPage(() => import("./explore/ExplorePage"), "ExplorePage"),
-  validateSearch: validated("view", "sort", "only", "order", "cols", "rcols", "wrap", "of", "pick"),
+  validateSearch: validated(
+    "view",
+    "every",
+    "sort",
+    "only",
+    "order",
+    "cols",
+    "rcols",
+    "wrap",
+    "of",
+    "pick",
+  ),
   beforeLoad: withRange,
 });
 
@@ -91,7 +102,7 @@ const servicesRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/services",
   component: lazyPage(() => import("./services/ServicesPage"), "ServicesPage"),
-  validateSearch: validated("view", "sort", "focus", "steps"),
+  validateSearch: validated("view", "sort", "find", "focus", "steps"),
   beforeLoad: withRange,
 });
 

@@ -21,6 +21,8 @@ export interface Scope {
   /** The range in the form of the API. */
   times: ResolvedRange;
   zone: Zone;
+  /** Whether an aggregation without `every` gets buckets that fit the range. */
+  hasAutoStep: boolean;
   /** The scope as links to other pages carry it. */
   search: ScopeSearch;
   /** When relative times were pinned, in milliseconds since the epoch. */
@@ -35,7 +37,7 @@ export interface Scope {
 const Context = createContext<Scope | null>(null);
 
 export function ScopeProvider({ children }: { children: ReactNode }) {
-  const address: ScopeSearch = useSearch({ strict: false });
+  const address: ScopeSearch & { every?: string } = useSearch({ strict: false });
   const zone = useZone();
   const navigate = useNavigate();
   // Pages without a scope keep that of the page before, for the way back.
@@ -44,6 +46,7 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
   const { q = "", from = "", to = "", tz = "" } = own ? address : { ...last.current, ...address };
   const described = useQuery(describing(q)).data;
   const query = useMemo(() => described ?? undescribed(q), [described, q]);
+  const hasAutoStep = address.every === "auto";
   const { asOf, moveTo, moveOnArrival } = usePinnedTime(q, `${from} ${to}`);
   useEffect(() => {
     if (!own) return;
@@ -80,13 +83,14 @@ export function ScopeProvider({ children }: { children: ReactNode }) {
       range,
       times: resolveRange(range, zone, asOf),
       zone,
+      hasAutoStep,
       search: { ...(q && { q }), ...(from && { from }), ...(to && { to }), ...(tz && { tz }) },
       asOf,
       refresh,
       moveOnArrival,
       go,
     };
-  }, [q, query, from, to, tz, zone, asOf, refresh, moveOnArrival, go]);
+  }, [q, query, from, to, tz, zone, hasAutoStep, asOf, refresh, moveOnArrival, go]);
   return <Context value={scope}>{children}</Context>;
 }
 
