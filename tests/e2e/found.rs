@@ -102,6 +102,19 @@ fn a_looser_search_is_offered_with_its_number_and_an_example() {
 }
 
 #[test]
+fn errors_names_the_failed_access_lines_that_it_leaves_out() {
+    let server = server();
+    let line = |status: u16| json!({"service": "proxy", "method": "GET", "path": "/cart", "status": status});
+    assert!(!stderr_of(&server.cli(&["errors"])).contains("is:failed"));
+
+    server.send_lines(&[line(200), line(503), line(504)]);
+    let notes = stderr_of(&server.cli(&["errors"]));
+    assert!(notes.contains("2 more records match as failed requests"), "{notes}");
+    let offer = notes.split('`').nth(1).unwrap();
+    assert_eq!(stdout_of(&server.cli(&["grep", "-c", offer])), "2\n");
+}
+
+#[test]
 fn null_is_a_value_unless_it_has_quotes() {
     let server = server();
     for when in ["in memory", "in a shard"] {

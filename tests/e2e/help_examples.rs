@@ -83,6 +83,7 @@ fn server(folder: &Path) -> Server {
     server.send_lines(&[
         line("error", "card declined", "req-7f3a9c1e"),
         line("error", "conn refused", "7F3A9C1E-12ab-4cde-8f00-00aa00bb00cc"),
+        line("warn", "items[0].price is missing", "req-7f3a9c1e"),
         line("warn", "slow: took 900 ms", "5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22"),
     ]);
     send_incident(&server);
@@ -156,6 +157,7 @@ fn run_example(example: &str, folder: &Path, server: &Server) -> Output {
     let place = folder.display();
     // These run until they are stopped.
     let is_endless = example.contains("needle tail") || example.contains("--follow");
+    let is_endless = is_endless && !example.contains("--timeout");
     let script = example
         .replace(" /etc/", &format!(" {place}/etc/"))
         .replace(" /var/", &format!(" {place}/var/"))

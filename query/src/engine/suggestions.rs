@@ -28,6 +28,7 @@ use crate::output::row::RowMaker;
 use crate::response::{Order, Remark, RemarkKind, Scope, SuggestedSearch, SuggestionsAnswer};
 
 const SECOND_NS: i64 = 1_000_000_000;
+const FAILED_WITHOUT_ERROR: &str = "is:failed -has:error -has:exception";
 
 /// A query that finds records which that of the client does not find.
 struct Offer {
@@ -65,6 +66,30 @@ impl QueryEngine {
             };
             let completeness = completeness(&context.snapshot.coverage_of_parts());
             Ok(SuggestionsAnswer { remarks, completeness })
+        })
+        .await
+    }
+
+    /// Offers the failed requests that the list of errors leaves out, such as the access lines of
+    /// a proxy with a status of 503.
+    pub async fn suggestions_beside_errors(
+        &self,
+        tenant: &Tenant,
+        Scope { query, start, end }: Scope,
+    ) -> Result<SuggestionsAnswer, QueryError> {
+        self.run("suggestions", tenant, move |context| {
+            let failed = Query::parse(FAILED_WITHOUT_ERROR)?.text_within(&query);
+            let budget = ProbeBudget::up_to(&context, PROBE_TIME_MAX);
+            let selection = context.select(&Query::default(), start, end)?;
+            let found = selection.probing(budget, |prober| prober.matches(&failed));
+
+            let suggested = found.map(|found| {
+                let reason = format!("{} as failed requests", counted(&found, true));
+                let remark = Remark::offer(RemarkKind::Looser, &reason, failed.clone());
+                with_example(remark, &failed, found)
+            });
+            let completeness = completeness(&context.snapshot.coverage_of_parts());
+            Ok(SuggestionsAnswer { remarks: Vec::from_iter(suggested), completeness })
         })
         .await
     }

@@ -13,7 +13,7 @@ use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
 use crate::cli::response_reader::{Received, label_or_name};
-use crate::cli::search::suggestions::print_looser;
+use crate::cli::search::suggestions::{print_beside_errors, print_looser};
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -69,7 +69,9 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);
-    if listed == 0 && !command.query.is_empty() {
+    if listed > 0 {
+        print_beside_errors(&client, &search, output);
+    } else if !command.query.is_empty() {
         print_looser(&client, &search, output);
     }
     Ok(verdict(listed > 0, &answer.completeness, *allow_partial))

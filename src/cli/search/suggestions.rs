@@ -28,20 +28,40 @@ pub(super) struct Suggestion {
     pub(super) example: Option<Record>,
 }
 
-/// The suggestions for a search; none if nobody would read them. A released server has no such
-/// route, and a result stands if this request fails.
+/// The suggestions for a search.
 pub(super) fn of(client: &Client, search: &Search, output: &OutputArguments) -> Vec<Suggestion> {
-    if output.quiet || is_stderr_discarded() {
-        return Vec::new();
-    }
-    let answer = client.get::<Suggestions>("/api/v1/suggestions", &search.parameters());
-    answer.ok().flatten().map(|answer| answer.remarks).unwrap_or_default()
+    ask(client, &search.parameters(), output)
 }
 
 /// Prints a looser query that finds more in the time range of a search, if there is one.
 pub(crate) fn print_looser(client: &Client, search: &Search, output: &OutputArguments) {
+    print_offers(of(client, search, output), output);
+}
+
+/// Prints the query for the failed requests that a list of errors leaves out, if there are any.
+pub(crate) fn print_beside_errors(client: &Client, search: &Search, output: &OutputArguments) {
+    let mut parameters = search.parameters();
+    parameters.push(("errors", "true".to_owned()));
+    print_offers(ask(client, &parameters, output), output);
+}
+
+/// Asks the server, unless nobody would read its answer. A released server has no such route, and
+/// a result stands if this request fails.
+fn ask(
+    client: &Client,
+    parameters: &[(&'static str, String)],
+    output: &OutputArguments,
+) -> Vec<Suggestion> {
+    if output.quiet || is_stderr_discarded() {
+        return Vec::new();
+    }
+    let answer = client.get::<Suggestions>("/api/v1/suggestions", parameters);
+    answer.ok().flatten().map(|answer| answer.remarks).unwrap_or_default()
+}
+
+fn print_offers(suggestions: Vec<Suggestion>, output: &OutputArguments) {
     let is_looser = |it: &Suggestion| it.remark.kind == RemarkKind::Looser && it.start.is_none();
-    for suggestion in of(client, search, output).into_iter().filter(is_looser) {
+    for suggestion in suggestions.into_iter().filter(is_looser) {
         output.note(&shown(&suggestion.remark.text));
         suggestion.example.iter().for_each(|example| output.note(&example_line(example)));
     }

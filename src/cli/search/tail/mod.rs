@@ -27,7 +27,7 @@ use sse::{Event, EventStream};
   needle tail --service payments --level warn
   needle tail 'duration>500ms' --since 10m
   needle tail -v -F /healthz
-  needle tail -q -n 0 --timeout 1m 'server started'
+  needle tail -q --since 10m --timeout 1m 'card declined'
 
 Reconnects and continues where it stopped; records that could not be shown are counted on stderr.
 Stops with Ctrl-C, after --timeout, or with -q at the first match.")]

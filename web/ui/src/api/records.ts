@@ -53,8 +53,8 @@ export function search(p: SearchParameters, signal?: AbortSignal): Promise<Searc
 export const SUGGESTIONS_KEY = "suggestions";
 
 /** Tries looser queries and other times, for about a second. */
-export function suggestions({ q, start, end }: Scoped, signal?: AbortSignal) {
-  return get("/api/v1/suggestions", { q, start, end }, signal);
+export function suggestions({ q, start, end, errors }: Scoped & { errors?: boolean }) {
+  return get("/api/v1/suggestions", { q, start, end, errors });
 }
 
 export type ContextParameters = ParametersOf<"get", "/api/v1/context">;

@@ -16,6 +16,7 @@ import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { groupColumns, NarrowGroup } from "./columns";
+import { FailedRequests } from "./FailedRequests";
 import { FoldedGroups } from "./FoldedGroups";
 import { foldGroups } from "./folding";
 import { GroupDetail } from "./GroupDetail";
@@ -131,6 +132,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
           )}
         </p>
       )}
+      {groups.length > 0 && <FailedRequests />}
     </>
   );
 }

@@ -9,6 +9,7 @@ import { useAsk } from "../query/useAsk";
 import { Message } from "../records/RecordMessage";
 import { useScope } from "../scope/ScopeProvider";
 import { TimeCell } from "../time/TimeCell";
+import "./suggestions.css";
 
 interface SuggestionsProps {
   /** Whether the list has the answer to the present search. */
@@ -25,7 +26,7 @@ export function Suggestions({ isAnswered, shown }: SuggestionsProps) {
   );
   if (offers.length === 0) return null;
   return (
-    <section aria-label="Similar queries" className="explore-suggestions">
+    <section aria-label="Similar queries" className="offers">
       {offers.map((remark) => (
         <Suggestion key={remark.text} remark={remark} />
       ))}
@@ -55,7 +56,13 @@ export function useLooserSearch({
   return { remarks: found.data?.remarks ?? [], isPending: found.isPending, error: found.error };
 }
 
-export function Suggestion({ remark }: { remark: SuggestedSearch }) {
+interface SuggestionProps {
+  remark: SuggestedSearch;
+  /** Runs the offered query in another place than this page. */
+  onRun?: (q: string) => void;
+}
+
+export function Suggestion({ remark, onRun }: SuggestionProps) {
   const { query, zone, go } = useScope();
   const ask = useAsk();
   const { start, end, example } = remark;
@@ -64,7 +71,7 @@ export function Suggestion({ remark }: { remark: SuggestedSearch }) {
   return (
     <div role="status" className="@container space-y-1 wrap-anywhere">
       <p>
-        <RemarkText remark={remark} onRun={run} />{" "}
+        <RemarkText remark={remark} onRun={onRun ?? run} />{" "}
         {start && end && (
           <button type="button" className="button" onClick={() => go({ from: start, to: end })}>
             Show them
