@@ -14,6 +14,7 @@ mod pager;
 mod response_reader;
 mod search;
 mod send;
+mod suggestions;
 mod trace;
 
 use std::process::ExitCode;

@@ -94,6 +94,7 @@ fn a_looser_search_is_offered_with_its_number_and_an_example() {
         assert_eq!(notes.matches(offer).count(), 1, "{typed}: {notes}");
         assert!(notes.contains(example) && !notes.contains("no record matches"), "{notes}");
     }
+    assert!(!stderr_of(&server.cli(&["grep", "-cF", "errored"])).contains("has the field"));
     assert!(stderr_of(&server.cli(&["grep", "zebra"])).contains("no record matches at any time"));
 
     let answer = server.get("/api/v1/search", &[("q", "Exception")]).expect(200);
@@ -109,7 +110,7 @@ fn errors_names_the_failed_access_lines_that_it_leaves_out() {
 
     server.send_lines(&[line(200), line(503), line(504)]);
     let notes = stderr_of(&server.cli(&["errors"]));
-    assert!(notes.contains("2 more records match as failed requests"), "{notes}");
+    assert!(notes.contains("2 failed requests have no error record"), "{notes}");
     let offer = notes.split('`').nth(1).unwrap();
     assert_eq!(stdout_of(&server.cli(&["grep", "-c", offer])), "2\n");
 }

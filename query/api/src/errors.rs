@@ -62,10 +62,14 @@ pub struct ErrorGroup {
     /// Number of the affected requests: the different journeys of the errors. A background
     /// journey, such as a job or a poll, is no request.
     pub requests: u64,
-    /// The `id` of a listed group whose failure causes these errors: the two have the same requests,
-    /// or nearly all of these requests have failed earlier in other groups, most in that one.
+    /// The `id` of a listed group whose failure causes these errors. The two have the same
+    /// requests, or nearly all of these have failed earlier in other groups, most in that one.
     #[schema(required)]
     pub folded_into: Option<String>,
+    /// How many of its `requests` also have an error in that group. Absent if it is not folded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub shared_requests: Option<u64>,
     /// The number of errors in each bucket.
     pub trend: Vec<u64>,
     /// The first one, up to 30 days before the time range.

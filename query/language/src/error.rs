@@ -65,7 +65,7 @@ pub fn nearest<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
     candidates
         .iter()
         .filter(|candidate| word.len().max(candidate.len()) <= WORD_BYTES_MAX)
-        .map(|candidate| (strsim::osa_distance(&word, candidate), *candidate))
+        .map(|candidate| (strsim::osa_distance(&word, &candidate.to_lowercase()), *candidate))
         .filter(|(edit_distance, _)| *edit_distance <= allowed)
         .min_by_key(|(edit_distance, _)| *edit_distance)
         .map(|(_, candidate)| candidate)

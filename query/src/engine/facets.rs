@@ -58,7 +58,7 @@ impl QueryContext {
 
         // A name that cannot be counted must not take the other fields from the sidebar.
         let mut answer = FacetsAnswer {
-            fields: known.fields,
+            fields: fields::with_short_names(known.fields),
             more: known.more,
             completeness: known.completeness,
             ..FacetsAnswer::default()

@@ -65,6 +65,8 @@ pub(super) struct Prober<'p> {
     context: &'p QueryContext,
     start: Option<UnixNanos>,
     end: Option<UnixNanos>,
+    /// The condition for all records that a probe may find.
+    among: Option<&'p Predicate>,
     deadline: Option<Instant>,
     /// Whether some search did not finish.
     unfinished: &'p Cell<bool>,
@@ -87,6 +89,7 @@ impl Selection {
                 context: &context,
                 start: self.start,
                 end: self.end,
+                among: None,
                 deadline,
                 unfinished,
             })
@@ -107,6 +110,11 @@ impl<'p> Prober<'p> {
     /// A prober for all times, with the same budget; none if this one has no time range.
     pub(super) fn at_any_time(&self) -> Option<Prober<'p>> {
         self.start.or(self.end).map(|_| Prober { start: None, end: None, ..*self })
+    }
+
+    /// A prober with the same budget, which finds only records that fulfil a condition.
+    pub(super) fn among(&self, condition: &'p Predicate) -> Prober<'p> {
+        Prober { among: Some(condition), ..*self }
     }
 
     /// Whether some query could not be tried on all records.
@@ -168,7 +176,11 @@ impl<'p> Prober<'p> {
         // One probe leaves half of the time to those that follow it.
         let mut context = self.context.clone();
         context.deadline = self.deadline.map(|end| end - (end - Instant::now()) / 2);
-        context.select(&Query::parse(query)?, self.start, self.end)
+        let mut selection = context.select(&Query::parse(query)?, self.start, self.end)?;
+        if let Some(condition) = self.among {
+            selection.filter = Predicate::And(vec![selection.filter, condition.clone()]);
+        }
+        Ok(selection)
     }
 }
 

@@ -14,7 +14,7 @@ mod typed;
 
 use needle_storage::model::{Tenant, UnixNanos};
 
-use self::readings::ONLY_FAILED;
+use self::spellings::Spelled;
 use self::typed::Typed;
 use super::QueryEngine;
 use super::probes::{Matches, ProbeBudget, Prober};
@@ -26,9 +26,11 @@ use crate::output::completeness::completeness;
 use crate::output::plain_text::time_text;
 use crate::output::row::RowMaker;
 use crate::response::{Order, Remark, RemarkKind, Scope, SuggestedSearch, SuggestionsAnswer};
+use crate::search::error_records::IS_ERROR;
 
 const SECOND_NS: i64 = 1_000_000_000;
-const FAILED_WITHOUT_ERROR: &str = "is:failed -has:error -has:exception";
+/// The list of errors has a request already if any of its records is an error.
+const FAILED_WITHOUT_ERROR: &str = "is:failed -has:error | where -journey(has:error)";
 
 /// A query that finds records which that of the client does not find.
 struct Offer {
@@ -70,26 +72,33 @@ impl QueryEngine {
         .await
     }
 
-    /// Offers the failed requests that the list of errors leaves out, such as the access lines of
-    /// a proxy with a status of 503.
+    /// Tries other searches for a list of errors: a looser one among the errors, and the failed
+    /// requests that the list leaves out.
     pub async fn suggestions_beside_errors(
         &self,
         tenant: &Tenant,
         Scope { query, start, end }: Scope,
     ) -> Result<SuggestionsAnswer, QueryError> {
         self.run("suggestions", tenant, move |context| {
-            let failed = Query::parse(FAILED_WITHOUT_ERROR)?.text_within(&query);
+            let records = Query::parse(query.records_text())?;
+            let selection = context.select(&records, start, end)?;
+            let typed = Typed::of(&records);
+            let errors = Query::parse(IS_ERROR)?.filter;
             let budget = ProbeBudget::up_to(&context, PROBE_TIME_MAX);
-            let selection = context.select(&Query::default(), start, end)?;
-            let found = selection.probing(budget, |prober| prober.matches(&failed));
 
-            let suggested = found.map(|found| {
-                let reason = format!("{} as failed requests", counted(&found, true));
-                let remark = Remark::offer(RemarkKind::Looser, &reason, failed.clone());
-                with_example(remark, &failed, found)
+            let looser = selection.probing(budget, |prober| {
+                let prober = prober.among(&errors);
+                let has_matches = prober.finds(typed.text)?;
+                let mut offer = match has_matches {
+                    true => looser::offer(&typed, true, &prober),
+                    false => first_offer(&typed, &prober),
+                }?;
+                offer.how += ", among the errors";
+                Some(offer.suggested(&typed, has_matches))
             });
+            let remarks = looser.into_iter().chain(selection.failed_without_error(budget));
             let completeness = completeness(&context.snapshot.coverage_of_parts());
-            Ok(SuggestionsAnswer { remarks: Vec::from_iter(suggested), completeness })
+            Ok(SuggestionsAnswer { remarks: remarks.collect(), completeness })
         })
         .await
     }
@@ -103,16 +112,19 @@ impl Selection {
         Some(offer.suggested(&typed, false).remark)
     }
 
-    /// Points from an empty list of errors to failed requests. It offers no query, because a client
-    /// would apply that to the list.
-    pub(super) fn note_beside_errors(&self, budget: ProbeBudget) -> Option<String> {
-        let text = self.query.translated_text().trim();
-        let failed = format!("({}) is:failed", if text.is_empty() { "*" } else { text });
-        let reason = match self.probing(budget, |prober| prober.finds(&failed)) {
-            Some(is_found) => is_found.then_some(ONLY_FAILED)?,
-            None => "requests can fail without an error record",
-        };
-        Some(format!("{reason}: a search of the records for is:failed finds them"))
+    /// The failed requests that a list of errors leaves out, such as the access lines of a proxy
+    /// with a status of 503.
+    pub(super) fn failed_without_error(&self, budget: ProbeBudget) -> Option<SuggestedSearch> {
+        let failed = Query::parse(FAILED_WITHOUT_ERROR).ok()?.text_within(&self.query);
+        let found = self.probing(budget, |prober| prober.matches(&failed))?;
+        let bound = if found.is_whole { "" } else { "at least " };
+        let requests = if found.count == 1 { "request has" } else { "requests have" };
+        let text = format!(
+            "{bound}{} failed {requests} no error record: search the records for `{failed}`",
+            found.count
+        );
+        let remark = Remark { kind: RemarkKind::Failed, text, query: Some(failed.clone()) };
+        Some(with_example(remark, &failed, found))
     }
 }
 
@@ -156,8 +168,9 @@ fn first_offer(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<Offer> {
         readings.into_iter().find_map(|it| Offer::tried(it.query, it.how, prober))
     };
     first_of(likely)
-        .or_else(|| spellings::offer(typed, prober))
+        .or_else(|| spellings::offer(typed, Spelled::Fields, prober))
         .or_else(|| looser::offer(typed, false, prober))
+        .or_else(|| spellings::offer(typed, Spelled::FieldsAndWords, prober))
         .or_else(|| first_of(remote))
         .or_else(|| fewer::offer(typed, prober))
 }

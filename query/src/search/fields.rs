@@ -1,6 +1,6 @@
 //! Lists fields and their values, with the names that they have in queries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use needle_storage::model::{ORIGINAL_KEY, Record, RecordField, ValueKind};
 use needle_storage::predicate::Predicate;
@@ -100,6 +100,24 @@ pub(crate) fn attribute_name(key: &str) -> String {
     if language::is_attribute(key) { key.to_owned() } else { format!("attr.{key}") }
 }
 
+/// Writes `attr.ns` for `attr.attr.ns`, as the row of a record does. The short name also finds the
+/// key `ns`, so the long one stays if that key `exists`.
+fn short_name(name: &str, exists: impl Fn(&str) -> bool) -> &str {
+    match name.strip_prefix("attr.attr.") {
+        Some(key) if !exists(key) => &name["attr.".len()..],
+        _ => name,
+    }
+}
+
+/// The fields with their [short names](short_name).
+pub(crate) fn with_short_names(mut fields: Vec<FieldSummary>) -> Vec<FieldSummary> {
+    let names: HashSet<String> = fields.iter().map(|field| field.name.clone()).collect();
+    for field in &mut fields {
+        field.name = short_name(&field.name, |key| names.contains(&attribute_name(key))).to_owned();
+    }
+    fields
+}
+
 /// The name of a resource attribute in queries.
 pub(crate) fn resource_name(key: &str, is_attribute_too: bool) -> String {
     if language::is_attribute(key) && !is_attribute_too {
@@ -118,7 +136,8 @@ pub(crate) fn named_values(record: &Record) -> Vec<(String, String)> {
         Record::Span(span) => ("name".to_owned(), span.name.clone()),
     });
     for (key, value) in common.attributes.iter().filter(|(key, _)| key != ORIGINAL_KEY) {
-        values.push((attribute_name(key), value.text()));
+        let exists = |key: &str| common.attributes.iter().any(|(own, _)| own == key);
+        values.push((short_name(&attribute_name(key), exists).to_owned(), value.text()));
     }
     for (key, value) in common.resource.iter().filter(|(key, _)| key != "service.name") {
         let is_attribute_too = common.attributes.iter().any(|(own, _)| own == key);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use needle_sql::note_on_list;
 use needle_sql::steps::{Expression, Function, Part, Step};
 use needle_storage::FieldCounts;
-use needle_storage::model::Within;
+use needle_storage::model::{ORIGINAL_KEY, Within};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
 use crate::language::{
@@ -36,6 +36,7 @@ pub(crate) fn of(
     for_each_test(predicate, &mut |leaf| {
         if let Predicate::Field { field, .. } = leaf
             && !is_fallback(field)
+            && !is_place_of_line(field)
             && name(field).is_some_and(|name| !has_other_meaning(&name))
         {
             named.push(field);
@@ -174,6 +175,11 @@ pub(super) fn keys(field: &Field) -> Option<&[String]> {
     field.keys().filter(|keys| keys[0] != "event.name")
 }
 
+/// Whether it is one of the places of `needle.line`. Many logs have their line in another one.
+fn is_place_of_line(field: &Field) -> bool {
+    matches!(field, Field::Attribute(keys) if keys == &[ORIGINAL_KEY])
+}
+
 /// The name of a field as it is written in a query.
 fn name(field: &Field) -> Option<String> {
     let key = &keys(field)?[0];
@@ -220,7 +226,10 @@ fn absent(field: &Field, known: &FieldCounts) -> Option<String> {
         .filter(|candidate| *candidate != name)
         .collect();
     let is_operand = |part: &str| candidates.contains(&part) || part.parse::<f64>().is_ok();
-    Some(match nearest(&name, &candidates) {
+
+    // The prefix `attr.` may be a part of the key.
+    let with_prefix = || nearest(&format!("attr.{name}"), &candidates).filter(|_| is_placed);
+    Some(match nearest(&name, &candidates).or_else(with_prefix) {
         _ if name.split(['+', '-', '*', '/', '%']).all(|part| part != name && is_operand(part)) => {
             format!("no record has the field `{name}`: to compute, put spaces around the operator")
         }

@@ -13,7 +13,7 @@ use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
 use crate::cli::response_reader::{Received, label_or_name};
-use crate::cli::search::suggestions::{print_beside_errors, print_looser};
+use crate::cli::suggestions::print_beside_errors;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
 
@@ -69,11 +69,7 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);
-    if listed > 0 {
-        print_beside_errors(&client, &search, output);
-    } else if !command.query.is_empty() {
-        print_looser(&client, &search, output);
-    }
+    print_beside_errors(&client, &search, &answer.notes, output);
     Ok(verdict(listed > 0, &answer.completeness, *allow_partial))
 }
 
@@ -141,7 +137,10 @@ fn lines(
         let title = label_or_name(&other.title, &other.message);
         let kind = other.kind.as_deref().filter(|kind| !title.contains(kind));
         let what = [kind.unwrap_or_default(), title].join(" ");
-        let count = plural(other.count, "error");
+        let count = match other.shared_requests.filter(|shared| *shared < other.requests) {
+            Some(shared) => format!("{} of {}", commas(shared), plural(other.requests, "request")),
+            None => plural(other.count, "error"),
+        };
         details.push(("with", format!("{count} of {}: {}", other.service, what.trim())));
     }
     [vec![format!("{service}  {count}  {trend}{new}")], labelled(details, paint, columns)].concat()

@@ -6,7 +6,6 @@ pub(crate) mod grep;
 mod posix_regex;
 mod selecting;
 pub(crate) mod sql;
-pub(crate) mod suggestions;
 pub(crate) mod tail;
 mod typed_query;
 

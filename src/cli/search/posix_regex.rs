@@ -8,6 +8,7 @@
 pub(super) fn translated(pattern: &str) -> String {
     let mut written = String::new();
     let mut rest = pattern;
+    let mut open_groups = 0_usize;
     while let Some(character) = rest.chars().next() {
         rest = &rest[character.len_utf8()..];
         match character {
@@ -21,6 +22,13 @@ pub(super) fn translated(pattern: &str) -> String {
             '{' if rest.starts_with(',') => written.push_str("{0"),
             // GNU grep ignores a star that has nothing to repeat.
             '*' if written.is_empty() => {}
+            // A question mark makes the repetition optional. In the crate it makes it lazy.
+            '+' if rest.starts_with('?') => written.push('*'),
+            ')' if open_groups == 0 => written.push_str("\\)"),
+            '(' | ')' => {
+                open_groups = if character == '(' { open_groups + 1 } else { open_groups - 1 };
+                written.push(character);
+            }
             other => written.push(other),
         }
     }
@@ -42,6 +50,11 @@ fn add_bracket<'p>(text: &'p str, written: &mut String) -> &'p str {
     written.extend(["[", &text[..text.len() - members.len()]]);
     let mut rest = members;
     while let Some(character) = rest.chars().next() {
+        if let Some((member, after)) = collating_symbol(rest) {
+            written.push_str(&regex::escape(member));
+            rest = after;
+            continue;
+        }
         let class = rest.starts_with("[:").then(|| rest.find(":]")).flatten().map(|end| end + 2);
         let (member, after) = rest.split_at(class.unwrap_or(character.len_utf8()));
         match character {
@@ -57,6 +70,13 @@ fn add_bracket<'p>(text: &'p str, written: &mut String) -> &'p str {
     rest
 }
 
+/// The character of a leading `[.-.]` or `[=a=]`, and what follows it.
+fn collating_symbol(text: &str) -> Option<(&str, &str)> {
+    let between = |start, end| text.strip_prefix(start)?.split_once(end);
+    let symbol = between("[.", ".]").or_else(|| between("[=", "=]"));
+    symbol.filter(|(member, _)| member.chars().count() == 1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -70,6 +90,9 @@ mod tests {
             (r"[\]n", r"a\nb", r"\n"),
             ("[][]+", "a[]", "[]"),
             ("[^[:digit:]]+", "12ab3", "ab"),
+            ("[[.-.]]West", "eu-West", "-West"),
+            ("(v1).2)", "(v1.2)", "v1.2)"),
+            ("x+?y", "ay", "y"),
             ("*failed", "it failed", "failed"),
             (r"\[é\]|x", "[é]", "[é]"),
         ] {

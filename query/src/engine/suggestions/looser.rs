@@ -142,7 +142,7 @@ impl LooserSearch<'_> {
 }
 
 impl Loosened {
-    /// Adds the form `pod:a` before `*:a`, if an example has the word as the whole value of a field.
+    /// Adds the form `pod:a` before `*:a`, if a field of an example has just this word.
     fn add_field_of(&mut self, example: &Record) {
         let Some(words) = self.words.as_ref().filter(|_| self.forms[self.chosen].reads_all) else {
             return;

@@ -10,7 +10,6 @@ use super::typed::Typed;
 use crate::language::{LABEL, STATEMENT_PATTERN, TARGET, is_field_name, listed, regex_text};
 
 const TREE_LINES: [char; 5] = ['│', '├', '└', '─', ' '];
-pub(super) const ONLY_FAILED: &str = "no record is an error, but requests have failed";
 
 /// A method with its route, or a verb of SQL with its table.
 static LABEL_FORM: LazyLock<Regex> =
@@ -47,7 +46,7 @@ pub(super) fn of(typed: &Typed<'_>) -> Vec<Reading> {
 
 impl Typed<'_> {
     /// `is:failed` for `has:error`, because an access line with a status of 5xx has no level. And
-    /// `has:error` for `status:error`, which is the level of a log in Datadog ("Log Search Syntax").
+    /// `has:error` for `status:error`, which is the level in Datadog ("Log Search Syntax").
     fn errors(&self) -> Option<Reading> {
         self.terms.iter().filter(|term| !term.negated).find_map(|term| {
             let (other, how) = match (term.field.as_deref()?, term.value.as_deref()?) {

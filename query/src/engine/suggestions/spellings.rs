@@ -1,24 +1,48 @@
-//! Tries near spellings of the names and values in a query that has no match.
+//! Tries near spellings of the names, values and words in a query that has no match.
 
-use needle_api::Term;
+use std::ops::RangeInclusive;
+
+use needle_api::{MarkedText, Term};
 use needle_storage::predicate::Predicate;
 
 use super::Offer;
 use super::typed::Typed;
 use crate::engine::probes::Prober;
-use crate::language::{LEVELS, NAMES, listed, nearest};
+use crate::language::{LEVELS, NAMES, Query, listed, nearest};
 use crate::limits::VALUES_MAX;
-use crate::response::{FieldValuesRequest, Scope};
+use crate::output::row::RowMaker;
+use crate::response::{FieldValuesRequest, Order, Scope};
 use crate::rollups::reader::Reader;
 use crate::search::{field_rollups, fields};
 
-/// The query with another spelling of each condition on a field that no record fulfils.
-pub(super) fn offer(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<Offer> {
+/// A shorter word is near to too many others, and a longer one is no word that people type.
+const WORD_LETTERS: RangeInclusive<usize> = 5..=32;
+
+/// The conditions that may be spelled in another way.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spelled {
+    Fields,
+    FieldsAndWords,
+}
+
+/// The query with another spelling of each condition that no record fulfils.
+pub(super) fn offer(typed: &Typed<'_>, spelled: Spelled, prober: &Prober<'_>) -> Option<Offer> {
+    let mut terms = typed.positive_terms();
+    if spelled == Spelled::Fields {
+        terms.retain(|term| term.field.is_some());
+    } else if terms.iter().all(|term| term.field.is_some()) {
+        return None;
+    }
+
     let mut corrections = Vec::new();
-    for term in typed.positive_terms().iter().filter(|term| term.field.is_some()) {
+    for term in &terms {
         let written = &typed.text[term.range()];
         if prober.finds(written) == Some(false) {
-            corrections.extend(corrected(term, written, prober).map(|text| (term.range(), text)));
+            let correction = match term.field {
+                Some(_) => corrected(term, written, prober),
+                None => word_like(written, prober),
+            };
+            corrections.extend(correction.map(|text| (term.range(), text)));
         }
     }
     if corrections.is_empty() {
@@ -28,11 +52,40 @@ pub(super) fn offer(typed: &Typed<'_>, prober: &Prober<'_>) -> Option<Offer> {
     Offer::tried(typed.with(&parts), "in another spelling", prober)
 }
 
+/// A word of some record that differs by one letter, or by the order of two.
+fn word_like(word: &str, prober: &Prober<'_>) -> Option<String> {
+    if !WORD_LETTERS.contains(&word.len()) || !word.bytes().all(|it| it.is_ascii_alphabetic()) {
+        return None;
+    }
+    let mut edits = vec![format!("{word}[a-z]")];
+    for at in 0..word.len() {
+        let (before, rest) = word.split_at(at);
+        let (letter, after) = rest.split_at(1);
+        edits.push(format!("{before}[a-z]?{after}"));
+        edits.push(format!("{before}[a-z]{rest}"));
+        if let Some((next, end)) = after.split_at_checked(1) {
+            edits.push(format!("{before}{next}{letter}{end}"));
+        }
+    }
+    let near = format!(r"/(?-u:\b)(?:{})(?-u:\b)/i", edits.join("|"));
+
+    // The row of a match shows the word that the expression has found.
+    let record = prober.first(&near, Order::Descending, 1)?.pop()?;
+    let row = RowMaker::of(&Query::parse(&near).ok()?).record(record).row?;
+    let texts = [&row.message].into_iter().chain(row.pairs.iter().map(|pair| &pair.value));
+    texts.flat_map(MarkedText::marks).next().map(str::to_lowercase)
+}
+
 /// A similar condition that some record fulfils.
 fn corrected(term: &Term, written: &str, prober: &Prober<'_>) -> Option<String> {
     let typed_name = term.field.as_deref()?;
     let test = &written[written.find([':', '=', '!', '<', '>'])?..];
     let has_matches = |condition: &String| prober.finds(condition) == Some(true);
+
+    if let ("has", Some(name)) = (typed_name, &term.value) {
+        let names = names_like(name, prober);
+        return names.iter().map(|name| format!("has:{}", listed(name))).find(has_matches);
+    }
 
     // The name is right if some record has the field.
     let is_known = prober.finds(&format!("{}:*", listed(typed_name))) != Some(false);
@@ -63,13 +116,13 @@ fn names_like(name: &str, prober: &Prober<'_>) -> Vec<String> {
         let cancelled = all.context.cancelled();
         let reader = Reader::new(&all.context.snapshot, &cancelled, (all.start, all.end));
         let (counts, coverage) = field_rollups::fields(&reader, &Predicate::All)?;
-        Ok(fields::answer(counts, &coverage).fields)
+        Ok(fields::with_short_names(fields::answer(counts, &coverage).fields))
     });
     let known = known.unwrap_or_default();
     let known = Vec::from_iter(known.iter().map(|field| field.name.as_str()).chain(NAMES));
     let ending = format!(".{}", name.to_lowercase());
     let nested = known.iter().copied().filter(|it| it.to_lowercase().ends_with(&ending));
-    let similar = nearest_in_any_case(name, &known).into_iter().chain(nested);
+    let similar = nearest(name, &known).into_iter().chain(nested);
     similar.take(NAMES_MAX).map(str::to_owned).collect()
 }
 
@@ -88,11 +141,5 @@ fn value_like(name: &str, value: &str, prober: &Prober<'_>) -> Option<String> {
     })?;
     let levels = LEVELS.into_iter().filter(|_| name == "level");
     let known = Vec::from_iter(levels.chain(known.iter().map(|it| it.value.as_str())));
-    nearest_in_any_case(value, &known).map(str::to_owned)
-}
-
-fn nearest_in_any_case<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
-    let lower = Vec::from_iter(known.iter().map(|it| it.to_lowercase()));
-    let meant = nearest(word, &Vec::from_iter(lower.iter().map(String::as_str)))?;
-    lower.iter().position(|it| it == meant).map(|at| known[at])
+    nearest(value, &known).map(str::to_owned)
 }

@@ -13,7 +13,7 @@ fn store() -> TestStore {
         ("ordered", r#"{"method":"GET","req.user":"ann"}"#),
         ("payment failed: java.lang.NullPointerException", r#"{"peer":"Billing is down"}"#),
         ("job 7 has finished", r#"{"err.message":"i/o timeout","method":"GET"}"#),
-        ("will fail over", r#"{"method":"post"}"#),
+        ("will fail over", r#"{"attr.durationMillis":120,"method":"post"}"#),
     ];
     let records = (0..).zip(logs).map(|(number, (body, fields)): (u64, _)| {
         let Ok(Value::Map(attributes)) = Value::from_json(fields) else { panic!("{fields}") };
@@ -65,6 +65,11 @@ fn an_offer_is_the_tightest_query_that_finds_more_and_its_number_is_true() {
         ("servce:shpo", "service:shop"),
         ("user:ann", "req.user:ann"),
         ("level:erorr", "level:error"),
+        ("has:metod", "has:method"),
+        ("paymnet failed", "payment failed"),
+        ("servce:shop finishd", "service:shop finished"),
+        ("attr.durationMilis>100", "attr.durationMillis>100"),
+        ("durationMillis>100", "attr.durationMillis>100"),
         ("status:error", "has:error"),
         ("your payment", "payment"),
         ("ordered payment", "ordered | where journey(payment)"),
@@ -76,6 +81,18 @@ fn an_offer_is_the_tightest_query_that_finds_more_and_its_number_is_true() {
         assert_eq!(found.remark.kind, RemarkKind::Looser);
         assert_eq!(found.count, Some(count(&store, offered) - count(&store, typed)), "{typed}");
         assert!(found.example.as_ref().is_some_and(|example| example.row.is_some()));
+    }
+}
+
+#[test]
+fn an_offer_for_a_list_of_errors_counts_only_errors() {
+    let store = store();
+    let engine = store.engine();
+    for (typed, count) in [("service:shpo", Some(1)), ("fail", Some(1)), ("order", None)] {
+        let scope = Scope { query: Query::parse(typed).unwrap(), start: None, end: None };
+        let tenant = Tenant::default();
+        let answer = store.runtime.block_on(engine.suggestions_beside_errors(&tenant, scope));
+        assert_eq!(answer.unwrap().remarks.first().and_then(|it| it.count), count, "{typed}");
     }
 }
 

@@ -73,10 +73,12 @@ impl QueryEngine {
             let journeys = groups.iter().map(|it| (it.service.as_str(), &it.tally.journeys[..]));
             let requests = AffectedRequests::of(context, journeys, (start, end))?;
             groups.truncate(limit);
-            let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
+            let notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
+            let mut remarks = Vec::new();
             if total == 0 && !scope.query.has_steps() {
                 let budget = ProbeBudget::of(context, Suggest::Quick, began.elapsed());
-                notes.extend(context.select(&scope.query, start, end)?.note_beside_errors(budget));
+                let failed = context.select(&scope.query, start, end)?.failed_without_error(budget);
+                remarks.extend(failed.map(|failed| failed.remark));
             }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, &requests, buckets)?,
@@ -86,7 +88,7 @@ impl QueryEngine {
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
                 notes,
-                remarks: Vec::new(),
+                remarks,
                 completeness: completeness(&context.snapshot.coverage_of_parts()),
             })
         })
@@ -324,6 +326,7 @@ fn described(
             count: group.tally.count,
             requests: requests.requests_among(&affected),
             folded_into: None,
+            shared_requests: None,
             trend: (0..buckets.map_or(1, |it| it.count))
                 .map(|at| group.tally.trend.get(&at).copied().unwrap_or(0))
                 .collect(),

@@ -35,7 +35,16 @@ pub(super) fn fold_by_requests(groups: &mut [ErrorGroup], failures: &[Vec<Journe
     for (at, lead) in leads.into_iter().enumerate() {
         let lead = origins.get(&lead.unwrap_or(at)).copied().or(lead);
         groups[at].folded_into = lead.map(|lead| groups[lead].id.clone());
+        let shared = lead.map(|lead| shared_journeys(&failures[at], &failures[lead]));
+        groups[at].shared_requests = shared.map(|shared| shared.min(groups[at].requests));
     }
+}
+
+/// The number of journeys that are in both lists, which are sorted by journey.
+fn shared_journeys(own: &[JourneyFailure], other: &[JourneyFailure]) -> u64 {
+    let is_shared =
+        |it: &&JourneyFailure| other.binary_search_by_key(&it.journey, |it| it.journey).is_ok();
+    own.iter().filter(is_shared).count() as u64
 }
 
 fn is_plain(group: &ErrorGroup) -> bool {

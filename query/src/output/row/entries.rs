@@ -21,6 +21,8 @@ use crate::output::record_error::RecordError;
 
 /// The key of the line that the application wrote.
 const LINE: &str = "line";
+/// Each key is searched in the line, so the fields of a longer one stay in alphabetical order.
+const ORDERED_LINE_BYTES_MAX: usize = 8 << 10;
 
 /// The part of a record that has a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,12 +92,18 @@ impl Entries {
             let entry = Entry::new(key, value.clone(), Source::Attribute);
             Entry { kind: kind_of_attribute(&entry, record, &message), ..entry }
         }));
-        fields.sort_by_cached_key(|entry| rank(entry, &message));
+        let line = record.app_line.as_deref().filter(|line| line.len() <= ORDERED_LINE_BYTES_MAX);
+        fields.sort_by_cached_key(|entry| (rank(entry, &message), place_in(line, &entry.key)));
 
         if !fields.iter().any(|entry| entry.kind == Some(PairKind::Error) && says_error(&entry.key))
             || record.status_message.is_some()
         {
             fields.splice(..0, errors_beside_attributes(stored, record));
+        }
+
+        let mut of_events = record.events.iter().flatten().flat_map(|it| it.attributes.0.iter());
+        if let Some((key, stack)) = of_events.find(|(key, _)| STACK_TRACE.has(key)) {
+            fields.push(Entry::new(key, stack.clone(), Source::Event).shown_as(PairKind::Field));
         }
 
         // An id that stands in the message is not repeated.
@@ -176,15 +184,20 @@ fn errors_beside_attributes(stored: &model::Record, record: &Record) -> Vec<Entr
     errors.into_iter().map(|entry| entry.shown_as(PairKind::Error)).collect()
 }
 
-/// Whether a key has the message of an error, also within an object: MongoDB writes `attr.error`
-/// and `attr.error.errmsg`.
+/// Whether a key has the message of an error, also within an object: `last_error`,
+/// `attr.error.errmsg`, `error.cause.message`.
 fn says_error(key: &str) -> bool {
-    let lower = key.to_ascii_lowercase();
+    let lower = key.to_ascii_lowercase().replace('_', "");
+    let is_error =
+        |part: &str| matches!(part, "err" | "errors" | "exception") || part.ends_with("error");
     let mut parts = lower.rsplit('.');
-    let last = parts.next().unwrap_or_default().replace('_', "");
-    let is_of_error = matches!(parts.next(), Some("error" | "err" | "exception"));
-    matches!(&*last, "error" | "err" | "errmsg" | "errormessage" | "errormsg")
-        || is_of_error && matches!(&*last, "message" | "msg")
+    match parts.next().unwrap_or_default() {
+        "errmsg" | "errormessage" | "errormsg" => true,
+        "message" | "msg" | "reason" | "cause" | "detail" | "description" => parts.any(is_error),
+        // Under this key, many loggers write a whole stack trace.
+        "exception" => false,
+        last => is_error(last),
+    }
 }
 
 fn message_of(record: &Record) -> String {
@@ -225,7 +238,7 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
 /// Whether the value of a key for errors says nothing. Go prints a nil error as `<nil>`, and the
 /// plain errors of JavaScript have the type `Error`.
 fn is_no_error(text: &str) -> bool {
-    matches!(text, "" | "0" | "-" | "null" | "false" | "true" | "<nil>" | "Error")
+    matches!(text, "" | "0" | "-" | "[]" | "{}" | "null" | "false" | "true" | "<nil>" | "Error")
 }
 
 /// The place of an attribute among those of its kind. A row has room for only a few.
@@ -235,10 +248,10 @@ fn rank(entry: &Entry, message: &str) -> u8 {
         _ if says_error(key) && entry.kind == Some(PairKind::Error) => 0,
         // The message of an access log repeats its request.
         _ if (METHOD.has(key) || PATH.has(key)) && message.contains(&entry.text) => 6,
-        _ if METHOD.has(key) => 1,
-        _ if PATH.has(key) || ROUTE.has(key) => 2,
-        _ if STATUS.has(key) => 3,
-        _ if duration_keys().any(|own| own == key) => 4,
+        _ if STATUS.has(key) => 1,
+        _ if METHOD.has(key) => 2,
+        _ if PATH.has(key) || ROUTE.has(key) => 3,
+        _ if duration_keys().any(|own| own == key) || key.contains("duration") => 4,
         _ if STACK_TRACE.has(key) => 8,
         _ if is_certain_id(&entry.text) => 7,
         // These are the same in many rows.
@@ -246,4 +259,10 @@ fn rank(entry: &Entry, message: &str) -> u8 {
         _ if INSTANCE.has(key) || key.contains("header") => 6,
         _ => 5,
     }
+}
+
+/// Where a line of JSON has the last part of a key. A program writes its main fields first.
+fn place_in(line: Option<&str>, key: &str) -> usize {
+    let last = key.rsplit('.').next().unwrap_or(key);
+    line.and_then(|line| line.find(&format!("{last}\":"))).unwrap_or(usize::MAX)
 }

@@ -136,6 +136,22 @@ fn an_error_within_an_object_is_the_error_and_is_found_by_the_key_in_the_row() {
 }
 
 #[test]
+fn the_reason_of_an_error_is_found_at_any_depth() {
+    for key in ["error.cause.message", "error.reason", "job.last_error", "lastError", "errors"] {
+        let written = row("", &log("failed", &format!(r#"{{"batch":"a","{key}":"no space"}}"#)));
+        assert!(written.starts_with(&format!("failed ?{key}=no space batch=a")), "{written}");
+    }
+}
+
+#[test]
+fn other_fields_have_the_order_of_their_line() {
+    let fields = r#"{"attr.ns":"shop","attr.command.find":"x","attr.durationMillis":120}"#;
+    let start = "Slow query attr.durationMillis=120 attr.ns=shop attr.command.find=x";
+    let written = row("", &log("Slow query", fields));
+    assert!(written.starts_with(start), "{written}");
+}
+
+#[test]
 fn the_error_of_a_traceback_is_its_last_line() {
     let fields = r#"{"exc_info":"Traceback (most recent call last):\n  File \"a.py\", line 3\nOSError: full"}"#;
     let written = row("", &log("job failed", fields));

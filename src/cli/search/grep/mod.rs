@@ -6,7 +6,8 @@ pub(crate) mod journeys;
 mod notes;
 mod stdin;
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use anyhow::bail;
 use clap::Args;
@@ -347,22 +348,32 @@ fn print_ids(
 ) -> anyhow::Result<PrintSummary> {
     let newest_first = limit > 0 && !search.is_sorted();
     let mut pages = client.search(&Search { newest_first, ..search.clone() }, None);
-    let mut seen = BTreeSet::new();
-    let mut newest = Vec::new();
-    let mut matches = 0;
+    // For each id, the number of the last match with it.
+    let mut seen = BTreeMap::new();
+    let mut matches = 0_usize;
     let mut without = 0;
     while limit == 0 || seen.len() < limit {
         let Some(raw) = pages.next().transpose()? else { break };
         matches += 1;
         let record: Record = serde_json::from_str(raw.get())?;
-        match record.journey_id() {
-            Some(id) if !seen.insert(id.to_owned()) => {}
-            Some(id) if newest_first => newest.push(id.to_owned()),
-            Some(id) => printer.output.line(&terminal::visible(id))?,
-            None => without += 1,
+        let Some(id) = record.journey_id() else {
+            without += 1;
+            continue;
+        };
+        let is_new = seen.insert(id.to_owned(), matches).is_none();
+        if is_new && !newest_first {
+            printer.output.line(&terminal::visible(id))?;
         }
     }
-    newest.iter().rev().try_for_each(|id| printer.output.line(&terminal::visible(id)))?;
+
+    // An id has the place of its oldest match, in whichever order the matches were read.
+    if newest_first {
+        let mut ids = Vec::from_iter(&seen);
+        ids.sort_by_key(|(_, number)| Reverse(**number));
+        for (id, _) in ids {
+            printer.output.line(&terminal::visible(id))?;
+        }
+    }
 
     let mut notes = std::mem::take(&mut pages.notes);
     if without > 0 {

@@ -11,7 +11,7 @@ use super::GrepCommand;
 use crate::cli::arguments::Format;
 use crate::cli::client::{Client, Search};
 use crate::cli::output::{example_line, plural, shown};
-use crate::cli::search::suggestions::{self, Suggestion};
+use crate::cli::suggestions::{self, Suggestion};
 
 /// What a search has printed.
 pub(super) struct Printed<'p> {
@@ -44,11 +44,6 @@ pub(super) fn print(
     }
     suggestions.retain(|it| !printed.has_matches || it.remark.kind == RemarkKind::Looser);
 
-    let is_about_time =
-        |it: &Suggestion| it.start.is_some() || it.remark.kind == RemarkKind::Nothing;
-    if !printed.names_time && !suggestions.iter().any(is_about_time) {
-        print_searched_time(command);
-    }
     for suggestion in &suggestions {
         if !printed.notes.contains(&suggestion.remark.text) {
             command.output.note(&sentence(command, suggestion));
@@ -56,6 +51,12 @@ pub(super) fn print(
         if let Some(example) = &suggestion.example {
             command.output.note(&example_line(example));
         }
+    }
+
+    let is_about_time =
+        |it: &Suggestion| it.start.is_some() || it.remark.kind == RemarkKind::Nothing;
+    if !printed.names_time && !suggestions.iter().any(is_about_time) {
+        print_searched_time(command);
     }
     print_unread_input(command);
 }

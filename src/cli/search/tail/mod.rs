@@ -12,11 +12,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::selecting::SelectingArguments;
-use super::suggestions::print_looser;
 use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
 use crate::cli::client::{Client, Search, remove_refused, rows_parameter};
 use crate::cli::output::{LineKind, Printer, commas};
 use crate::cli::response_reader::{Record, oldest_first};
+use crate::cli::suggestions::print_looser;
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal;
 use sse::{Event, EventStream};

@@ -14,7 +14,7 @@ use crate::error::ApiError;
 pub(crate) struct SuggestionsParameters {
     /// The query. An empty one and `*` match everything.
     q: Option<String>,
-    /// Whether to look only for the failed requests that `errors` leaves out; `false` by default.
+    /// Whether the client shows the answer of `errors`; `false` by default.
     #[param(value_type = Option<bool>)]
     errors: Option<String>,
 }

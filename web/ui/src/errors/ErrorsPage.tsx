@@ -16,7 +16,7 @@ import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
 import { groupColumns, NarrowGroup } from "./columns";
-import { FailedRequests } from "./FailedRequests";
+import { ErrorSuggestions } from "./ErrorSuggestions";
 import { FoldedGroups } from "./FoldedGroups";
 import { foldGroups } from "./folding";
 import { GroupDetail } from "./GroupDetail";
@@ -97,7 +97,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
   const more = LIMITS.find((one) => one > limit);
   return (
     <>
-      <Notes remarks={answer.remarks} />
+      <Notes remarks={answer.remarks?.filter(({ kind }) => kind !== "failed")} />
       {groups.length === 0 ? (
         <NoErrors />
       ) : (
@@ -132,7 +132,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
           )}
         </p>
       )}
-      {groups.length > 0 && <FailedRequests />}
+      <ErrorSuggestions />
     </>
   );
 }

@@ -59,7 +59,7 @@ export function useLooserSearch({
 interface SuggestionProps {
   remark: SuggestedSearch;
   /** Runs the offered query in another place than this page. */
-  onRun?: (q: string) => void;
+  onRun?: ((q: string) => void) | undefined;
 }
 
 export function Suggestion({ remark, onRun }: SuggestionProps) {

@@ -35,14 +35,20 @@ pub(super) fn of(client: &Client, search: &Search, output: &OutputArguments) -> 
 
 /// Prints a looser query that finds more in the time range of a search, if there is one.
 pub(crate) fn print_looser(client: &Client, search: &Search, output: &OutputArguments) {
-    print_offers(of(client, search, output), output);
+    let is_looser = |it: &Suggestion| it.remark.kind == RemarkKind::Looser && it.start.is_none();
+    of(client, search, output).into_iter().filter(is_looser).for_each(|it| it.print(&[], output));
 }
 
-/// Prints the query for the failed requests that a list of errors leaves out, if there are any.
-pub(crate) fn print_beside_errors(client: &Client, search: &Search, output: &OutputArguments) {
+/// Prints the searches that find more than a list of errors, whose `notes` are printed already.
+pub(crate) fn print_beside_errors(
+    client: &Client,
+    search: &Search,
+    notes: &[String],
+    output: &OutputArguments,
+) {
     let mut parameters = search.parameters();
     parameters.push(("errors", "true".to_owned()));
-    print_offers(ask(client, &parameters, output), output);
+    ask(client, &parameters, output).iter().for_each(|it| it.print(notes, output));
 }
 
 /// Asks the server, unless nobody would read its answer. A released server has no such route, and
@@ -59,11 +65,14 @@ fn ask(
     answer.ok().flatten().map(|answer| answer.remarks).unwrap_or_default()
 }
 
-fn print_offers(suggestions: Vec<Suggestion>, output: &OutputArguments) {
-    let is_looser = |it: &Suggestion| it.remark.kind == RemarkKind::Looser && it.start.is_none();
-    for suggestion in suggestions.into_iter().filter(is_looser) {
-        output.note(&shown(&suggestion.remark.text));
-        suggestion.example.iter().for_each(|example| output.note(&example_line(example)));
+impl Suggestion {
+    /// Prints its text and its example, unless the printed `notes` have the text.
+    fn print(&self, notes: &[String], output: &OutputArguments) {
+        if notes.contains(&self.remark.text) {
+            return;
+        }
+        output.note(&shown(&self.remark.text));
+        self.example.iter().for_each(|example| output.note(&example_line(example)));
     }
 }
 

@@ -1,4 +1,4 @@
-// The failed requests that have no error, such as the access lines of a proxy with a status of 503.
+// What the list of errors lacks: the errors of a looser search, and failed requests without one.
 
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
@@ -8,7 +8,7 @@ import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 
 /** Stands below the groups, so that none of them moves when it appears. */
-export function FailedRequests() {
+export function ErrorSuggestions() {
   const { query, range, times, search } = useScope();
   const navigate = useNavigate();
   const q = recordsPart(query);
@@ -18,14 +18,20 @@ export function FailedRequests() {
     queryFn: () => suggestions({ q, ...times, errors: true }),
     retry: false,
   });
-  const remark = found.data?.remarks[0];
-  if (!remark) return null;
+  const remarks = found.data?.remarks ?? [];
+  if (remarks.length === 0) return null;
 
   const open = (offered: string) =>
     void navigate({ to: "/explore", search: { ...search, q: offered, view: "records" } });
   return (
-    <section aria-label="Failed requests without an error" className="offers">
-      <Suggestion remark={remark} onRun={open} />
+    <section aria-label="Similar queries" className="offers">
+      {remarks.map((remark) => (
+        <Suggestion
+          key={remark.text}
+          remark={remark}
+          onRun={remark.kind === "failed" ? open : undefined}
+        />
+      ))}
     </section>
   );
 }
