@@ -103,12 +103,29 @@ fn a_looser_search_is_offered_with_its_number_and_an_example() {
 }
 
 #[test]
+fn a_listed_request_shows_why_it_matched() {
+    let server = server();
+    let matched = |query| {
+        let answer = server.get("/api/v1/journeys", &[("q", query), ("rows", "true")]);
+        answer.expect(200)["journeys"][0]["matched"].clone()
+    };
+    for query in ["status:502", "| where status:502"] {
+        assert_eq!(matched(query)["pairs"][0]["key"], "res.statusCode", "{query}");
+    }
+    assert_eq!(matched("errored")["message"][1], "errored");
+    assert_eq!(matched("service:checkout-api"), Value::Null);
+}
+
+#[test]
 fn errors_names_the_failed_access_lines_that_it_leaves_out() {
     let server = server();
     let line = |status: u16| json!({"service": "proxy", "method": "GET", "path": "/cart", "status": status});
     assert!(!stderr_of(&server.cli(&["errors"])).contains("is:failed"));
 
-    server.send_lines(&[line(200), line(503), line(504)]);
+    // The list has the error of this request already.
+    let mut listed = line(502);
+    listed["request_id"] = json!(format!("{REQUEST}0"));
+    server.send_lines(&[line(200), line(503), line(504), listed]);
     let notes = stderr_of(&server.cli(&["errors"]));
     assert!(notes.contains("2 failed requests have no error record"), "{notes}");
     let offer = notes.split('`').nth(1).unwrap();

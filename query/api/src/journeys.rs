@@ -6,6 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::remark::Remark;
+use crate::row::Row;
 use crate::services::InferredFrom;
 use crate::time::{self, Rfc3339Time};
 use crate::value::Attributes;
@@ -85,6 +86,11 @@ pub struct JourneySummary {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fields: Option<Attributes>,
+    /// The row of its first match, with only what the query has marked. Only with the parameter
+    /// `rows`, and absent if the query marks nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub matched: Option<Row>,
     /// The ids that its records carry. They are not sent.
     #[serde(skip)]
     pub ids: Vec<CanonicalId>,

@@ -247,6 +247,7 @@ pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
         first_error: None,
         title: None,
         fields: None,
+        matched: None,
         ids: Vec::new(),
     }
 }

@@ -10,9 +10,10 @@ use crate::engine::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::journey::records::first_records;
 use crate::language::{Query, quoted_text};
-use crate::limits::COLUMNS_MAX;
+use crate::limits::{ACROSS_RECORDS_MAX, COLUMNS_MAX};
 use crate::output::completeness::completeness;
-use crate::response::{JourneysAnswer, SearchAnswer};
+use crate::output::row::RowMaker;
+use crate::response::{JourneysAnswer, Scope, SearchAnswer};
 
 impl QueryEngine {
     /// The answer, and the values that each of its records has under some names.
@@ -59,6 +60,32 @@ impl QueryEngine {
                 }
             }
             Ok((answer, fields))
+        })
+        .await
+    }
+
+    /// The answer, in which each journey shows why the query of a scope has matched it.
+    pub async fn journey_matches(
+        &self,
+        tenant: &Tenant,
+        answer: JourneysAnswer,
+        Scope { query, start, end }: Scope,
+    ) -> Result<JourneysAnswer, QueryError> {
+        let rows = RowMaker::of(&query);
+        if rows.marks_nothing() {
+            return Ok(answer);
+        }
+        self.run("fields", tenant, move |context| {
+            // Steps do not run again, so their conditions may hold only for a later record.
+            let limit = if query.has_steps() { ACROSS_RECORDS_MAX } else { 1 };
+            let filter = context.unreported().select(&query, start, end)?.filter;
+            let mut answer = answer.clone();
+            for journey in &mut answer.journeys {
+                let search = first_records(journey, filter.clone(), limit);
+                let found = context.snapshot.search(&search, &context.cancelled())?;
+                journey.matched = found.records.iter().find_map(|record| rows.reasons(record));
+            }
+            Ok(answer)
         })
         .await
     }

@@ -253,7 +253,7 @@ fn rank(entry: &Entry, message: &str) -> u8 {
         _ if PATH.has(key) || ROUTE.has(key) => 3,
         _ if duration_keys().any(|own| own == key) || key.contains("duration") => 4,
         _ if STACK_TRACE.has(key) => 8,
-        _ if is_certain_id(&entry.text) => 7,
+        _ if is_certain_id(&entry.text) || is_time(&entry.text) => 7,
         // These are the same in many rows.
         "level" | "pid" | "trace_flags" | "version" => 6,
         _ if INSTANCE.has(key) || key.contains("header") => 6,
@@ -261,8 +261,14 @@ fn rank(entry: &Entry, message: &str) -> u8 {
     }
 }
 
-/// Where a line of JSON has the last part of a key. A program writes its main fields first.
+/// Whether a text begins as a time of RFC 3339 does. The row has the time of its record already.
+fn is_time(text: &str) -> bool {
+    matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, b'T', _, _, b':', ..])
+}
+
+/// Where a line of JSON has a key, or its last part. A program writes its main fields first.
 fn place_in(line: Option<&str>, key: &str) -> usize {
     let last = key.rsplit('.').next().unwrap_or(key);
-    line.and_then(|line| line.find(&format!("{last}\":"))).unwrap_or(usize::MAX)
+    let place_of = |name: &str| line?.find(&format!("\"{name}\":"));
+    place_of(last).or_else(|| place_of(key)).unwrap_or(usize::MAX)
 }

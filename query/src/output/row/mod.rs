@@ -50,6 +50,22 @@ impl RowMaker {
         record
     }
 
+    /// Whether the query has only conditions that mark no row, such as one on the service.
+    pub(crate) fn marks_nothing(&self) -> bool {
+        self.conditions.is_empty()
+    }
+
+    /// The parts of a row that the query has matched; none if there are none.
+    pub(crate) fn reasons(&self, stored: &model::Record) -> Option<Row> {
+        let mut row = self.row(stored, &Record::from(stored.clone()));
+        row.pairs.retain(|pair| pair.kind == PairKind::Match);
+        if row.message.marks().next().is_some() {
+            return Some(row);
+        }
+        row.message = MarkedText::plain("");
+        (!row.pairs.is_empty()).then_some(row)
+    }
+
     /// Marks the words, phrases and regular expressions of the query in a line of text.
     pub fn marked(&self, line: &str) -> MarkedText {
         let searches = self.conditions.iter().filter_map(Condition::search_of_lines);

@@ -145,7 +145,7 @@ fn the_reason_of_an_error_is_found_at_any_depth() {
 
 #[test]
 fn other_fields_have_the_order_of_their_line() {
-    let fields = r#"{"attr.ns":"shop","attr.command.find":"x","attr.durationMillis":120}"#;
+    let fields = r#"{"t":"2026-03-01T10:00:00Z","attr.ns":"shop","attr.command.find":"x","attr.durationMillis":120}"#;
     let start = "Slow query attr.durationMillis=120 attr.ns=shop attr.command.find=x";
     let written = row("", &log("Slow query", fields));
     assert!(written.starts_with(start), "{written}");

@@ -15,8 +15,8 @@ use crate::rollups::totals::{HAS_DURATION, Total, widened};
 use crate::rollups::{Cells, Dimensions, Question, Rest, Slots, decode, encode};
 use crate::stitch::access_lines;
 
-/// It has slots of a minute.
-const FILE: &str = "access.2";
+/// It has slots of a minute. A change of [`access_lines::all`] needs a new number.
+const FILE: &str = "access.3";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 

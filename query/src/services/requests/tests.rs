@@ -322,6 +322,15 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
 }
 
 #[test]
+fn a_line_of_an_error_log_is_no_second_request() {
+    let mut records = Records::new();
+    records.of("caddy", 1).log("", 0, true, "method=GET,path=/a,status=502,err_trace=proxy.go");
+    records.log("", 0, true, "method=GET,path=/a,status=502");
+    let store = records.stored();
+    assert_eq!(store.run_in_every_state(|_| store.count("is:failed").count), 1);
+}
+
+#[test]
 fn logs_whose_spans_exist_do_not_take_their_place() {
     let mut records = Records::new();
     for trace in 1..=20 {

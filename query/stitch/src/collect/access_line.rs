@@ -21,6 +21,9 @@ const QUERY: [&str; 1] = ["url.query"];
 pub(super) const SUCCESSFUL: std::ops::Range<i64> = 100..500;
 const START: [&str; 2] = ["start_time", "StartUTC"];
 pub(super) const CLUSTER: [&str; 2] = ["envoy.upstream_cluster", "upstream_cluster"];
+/// Caddy's error log repeats the request and the status of an access line, and has this key
+/// (`errLogValues` in its `caddyhttp`).
+pub(super) const OF_ERROR_LOG: [&str; 1] = ["err_trace"];
 const AUTHORITY: [&str; 3] = ["authority", ":authority", "server.address"];
 const UPSTREAM_NAME: [&str; 4] =
     ["upstream.name", "proxy_upstream_name", "haproxy.backend", "ServiceName"];
@@ -55,9 +58,9 @@ const DIALECTS: [Dialect; 7] = [
     // Traefik's JSON: `time` is the end in whole seconds, `StartUTC` the start (seen with Traefik
     // 3).
     Dialect { marks: &["DownstreamStatus"], role: Role::Proxy, is_time_start: false },
-    // nginx with an upstream.
+    // nginx with an upstream, and Caddy with a response that a proxy has marked (RFC 9110, 7.6.3).
     Dialect {
-        marks: &["upstream.name", "proxy_upstream_name", "upstream_addr"],
+        marks: &["upstream.name", "proxy_upstream_name", "upstream_addr", "resp_headers.Via"],
         role: Role::Proxy,
         is_time_start: false,
     },
@@ -70,7 +73,7 @@ const PROTOCOL: &str = "network.protocol.name";
 
 /// The attributes that are read here.
 pub(super) fn access_keys() -> impl Iterator<Item = &'static str> {
-    let request = [&QUERY[..], REQUEST_LINE.others, &START, &[PROTOCOL]];
+    let request = [&QUERY[..], REQUEST_LINE.others, &START, &[PROTOCOL], &OF_ERROR_LOG];
     let peers = [&CLUSTER[..], &AUTHORITY, &UPSTREAM_NAME, &UPSTREAM, &UPSTREAM_LOCAL, &CLIENT];
     let marks = DIALECTS.iter().map(|dialect| dialect.marks);
     let conventional = METHOD.keys().chain(PATH.keys()).chain(STATUS.keys());
@@ -136,7 +139,8 @@ impl AccessLine {
         })?;
         let is_method = method.bytes().all(|byte| byte.is_ascii_uppercase());
         // The line of an HTTP client has a whole URL.
-        if !is_method || !target.starts_with('/') || status >= 600 {
+        if !is_method || !target.starts_with('/') || status >= 600 || text(&OF_ERROR_LOG).is_some()
+        {
             return None;
         }
         let (path, query) = target.split_once('?').unwrap_or((&target, ""));

@@ -4,7 +4,7 @@ use needle_model::Signal;
 use needle_model::conventions::{METHOD, PATH, REQUEST_LINE, STATUS};
 use needle_model::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
-use super::access_line::{CLUSTER, SUCCESSFUL};
+use super::access_line::{CLUSTER, OF_ERROR_LOG, SUCCESSFUL};
 
 /// All access lines.
 pub fn all() -> Predicate {
@@ -15,6 +15,7 @@ pub fn all() -> Predicate {
         Predicate::Signal(Signal::Logs),
         status(Comparison::Less, 600),
         Predicate::Or(vec![in_parts, like(REQUEST_LINE.keys(), "* /*")]),
+        Predicate::Not(Box::new(on(OF_ERROR_LOG, FieldTest::Exists))),
     ])
 }
 

@@ -9,7 +9,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::call::InRange;
 use super::parameters::{
-    OrderName, QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, names,
+    OrderName, QueryParameter, RangeParameters, SearchParameters, TimeoutParameter, boolean, names,
     non_empty,
 };
 use super::response;
@@ -39,6 +39,9 @@ pub(crate) struct JourneysParameters {
     only: Option<String>,
     /// Names of fields, separated by commas. Each entry gets their values in `fields`.
     fields: Option<String>,
+    /// Whether each entry gets the row of its first match in `matched`; `false` by default.
+    #[param(value_type = Option<bool>)]
+    rows: Option<String>,
 }
 
 /// The order of a list of journeys.
@@ -63,7 +66,8 @@ pub(crate) async fn journeys(
     InRange(call, parameters): InRange<JourneysParameters>,
 ) -> Result<Response, ApiError> {
     let scope = call.scope("journeys", parameters.q.as_deref()).await?;
-    let JourneysParameters { q, limit, cursor, order, sort, only, fields } = parameters;
+    let JourneysParameters { q, limit, cursor, order, sort, only, fields, rows } = parameters;
+    let marked = boolean("rows", rows, false)?.then(|| scope.clone());
     let names = names(fields.as_deref());
     let sort = match non_empty(sort).as_deref() {
         None | Some("newest") => JourneysSort::Newest,
@@ -86,12 +90,15 @@ pub(crate) async fn journeys(
         }
     };
     let found = async {
-        let answer = match sort {
+        let mut answer = match sort {
             JourneysSort::Newest => call.web.engine().journeys(&call.tenant, request).await?,
             JourneysSort::Slowest => {
                 call.web.engine().slowest_journeys(&call.tenant, request).await?
             }
         };
+        if let Some(scope) = marked {
+            answer = call.web.engine().journey_matches(&call.tenant, answer, scope).await?;
+        }
         match names.is_empty() {
             true => Ok((answer, Vec::new())),
             false => call.web.engine().journey_fields(&call.tenant, answer, names).await,
