@@ -86,6 +86,7 @@ fn a_looser_search_is_offered_with_its_number_and_an_example() {
     for (typed, code, offer, example) in [
         ("Exception", 1, "1 record matches within words: try `*Exception*`", "PointerException"),
         ("fail", 0, "1 more record matches within words: try `*fail*`", "job failed"),
+        ("responsTime", 1, "in another spelling: try `responsetime`", "responseTime=812"),
         ("method:get", 1, "try `method:GET`", "req.method=GET"),
     ] {
         let output = server.cli(&["grep", typed]);

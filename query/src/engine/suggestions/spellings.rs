@@ -2,13 +2,14 @@
 
 use std::ops::RangeInclusive;
 
-use needle_api::{MarkedText, Term};
+use needle_api::Term;
 use needle_storage::predicate::Predicate;
+use regex::Regex;
 
 use super::Offer;
 use super::typed::Typed;
 use crate::engine::probes::Prober;
-use crate::language::{LEVELS, NAMES, Query, listed, nearest};
+use crate::language::{LEVELS, NAMES, Query, listed, nearest, regex_text};
 use crate::limits::VALUES_MAX;
 use crate::output::row::RowMaker;
 use crate::response::{FieldValuesRequest, Order, Scope};
@@ -67,13 +68,16 @@ fn word_like(word: &str, prober: &Prober<'_>) -> Option<String> {
             edits.push(format!("{before}{next}{letter}{end}"));
         }
     }
-    let near = format!(r"/(?-u:\b)(?:{})(?-u:\b)/i", edits.join("|"));
+    let near = format!(r"(?i)(?-u:\b)(?:{})(?-u:\b)", edits.join("|"));
 
-    // The row of a match shows the word that the expression has found.
-    let record = prober.first(&near, Order::Descending, 1)?.pop()?;
-    let row = RowMaker::of(&Query::parse(&near).ok()?).record(record).row?;
-    let texts = [&row.message].into_iter().chain(row.pairs.iter().map(|pair| &pair.value));
-    texts.flat_map(MarkedText::marks).next().map(str::to_lowercase)
+    // The row of a match has the word that the expression has found, in a text or in a key.
+    let query = regex_text(&near);
+    let record = prober.first(&query, Order::Descending, 1)?.pop()?;
+    let row = RowMaker::of(&Query::parse(&query).ok()?).record(record).row?;
+    let pairs = row.pairs.into_iter().flat_map(|pair| [pair.value.text(), pair.key]);
+    let near = Regex::new(&near).ok()?;
+    let mut texts = [row.message.text()].into_iter().chain(pairs);
+    texts.find_map(|text| Some(near.find(&text)?.as_str().to_lowercase()))
 }
 
 /// A similar condition that some record fulfils.

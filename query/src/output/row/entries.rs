@@ -93,7 +93,12 @@ impl Entries {
             Entry { kind: kind_of_attribute(&entry, record, &message), ..entry }
         }));
         let line = record.app_line.as_deref().filter(|line| line.len() <= ORDERED_LINE_BYTES_MAX);
-        fields.sort_by_cached_key(|entry| (rank(entry, &message), place_in(line, &entry.key)));
+        let message_place = line.and_then(|line| line.find(&message)).unwrap_or(0);
+        fields.sort_by_cached_key(|entry| {
+            // Before the message, a logger writes what all its lines have.
+            let place = place_in(line, &entry.key);
+            (rank(entry, &message), place < message_place, place)
+        });
 
         if !fields.iter().any(|entry| entry.kind == Some(PairKind::Error) && says_error(&entry.key))
             || record.status_message.is_some()
@@ -101,8 +106,8 @@ impl Entries {
             fields.splice(..0, errors_beside_attributes(stored, record));
         }
 
-        let mut of_events = record.events.iter().flatten().flat_map(|it| it.attributes.0.iter());
-        if let Some((key, stack)) = of_events.find(|(key, _)| STACK_TRACE.has(key)) {
+        let of_events = record.events.iter().flatten().flat_map(|it| it.attributes.0.iter());
+        for (key, stack) in of_events.filter(|(key, _)| STACK_TRACE.has(key)) {
             fields.push(Entry::new(key, stack.clone(), Source::Event).shown_as(PairKind::Field));
         }
 
@@ -187,16 +192,17 @@ fn errors_beside_attributes(stored: &model::Record, record: &Record) -> Vec<Entr
 /// Whether a key has the message of an error, also within an object: `last_error`,
 /// `attr.error.errmsg`, `error.cause.message`.
 fn says_error(key: &str) -> bool {
-    let lower = key.to_ascii_lowercase().replace('_', "");
-    let is_error =
-        |part: &str| matches!(part, "err" | "errors" | "exception") || part.ends_with("error");
-    let mut parts = lower.rsplit('.');
-    match parts.next().unwrap_or_default() {
+    let lower = key.to_ascii_lowercase();
+    let is_error = |word: &str| {
+        matches!(word, "err" | "errors" | "exception" | "failure") || word.ends_with("error")
+    };
+    let mut words = lower.rsplit(['.', '_']);
+    match words.next().unwrap_or_default() {
         "errmsg" | "errormessage" | "errormsg" => true,
-        "message" | "msg" | "reason" | "cause" | "detail" | "description" => parts.any(is_error),
+        "message" | "msg" | "reason" | "cause" | "detail" | "description" => words.any(is_error),
         // Under this key, many loggers write a whole stack trace.
         "exception" => false,
-        last => is_error(last),
+        last => is_error(last) && !matches!(words.next(), Some("on" | "of")),
     }
 }
 
@@ -238,7 +244,10 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
 /// Whether the value of a key for errors says nothing. Go prints a nil error as `<nil>`, and the
 /// plain errors of JavaScript have the type `Error`.
 fn is_no_error(text: &str) -> bool {
-    matches!(text, "" | "0" | "-" | "[]" | "{}" | "null" | "false" | "true" | "<nil>" | "Error")
+    matches!(
+        text,
+        "" | "0" | "-" | "[]" | "{}" | "null" | "none" | "false" | "true" | "<nil>" | "Error"
+    )
 }
 
 /// The place of an attribute among those of its kind. A row has room for only a few.

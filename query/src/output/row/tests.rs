@@ -137,7 +137,14 @@ fn an_error_within_an_object_is_the_error_and_is_found_by_the_key_in_the_row() {
 
 #[test]
 fn the_reason_of_an_error_is_found_at_any_depth() {
-    for key in ["error.cause.message", "error.reason", "job.last_error", "lastError", "errors"] {
+    for key in [
+        "error.cause.message",
+        "error.reason",
+        "job.last_error",
+        "lastError",
+        "errors",
+        "failure_reason",
+    ] {
         let written = row("", &log("failed", &format!(r#"{{"batch":"a","{key}":"no space"}}"#)));
         assert!(written.starts_with(&format!("failed ?{key}=no space batch=a")), "{written}");
     }
@@ -147,8 +154,8 @@ fn the_reason_of_an_error_is_found_at_any_depth() {
 fn other_fields_have_the_order_of_their_line() {
     let fields = r#"{"t":"2026-03-01T10:00:00Z","attr.ns":"shop","attr.command.find":"x","attr.durationMillis":120}"#;
     let start = "Slow query attr.durationMillis=120 attr.ns=shop attr.command.find=x";
-    let written = row("", &log("Slow query", fields));
-    assert!(written.starts_with(start), "{written}");
+    let written = row("", &log("Slow query", &fields.replace('{', r#"{"logger":"mailer","#)));
+    assert!(written.starts_with(&format!("{start} logger=mailer")), "{written}");
 }
 
 #[test]
