@@ -145,6 +145,16 @@ async function statusCodes(page) {
   await table(page, "Records").getByRole("cell", { name: "–", exact: true }).first().waitFor();
 }
 
+async function whyARequestMatched(page) {
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await open(page, "tier:gold", { view: "journeys" });
+  const mark = table(page, "Journeys").locator("mark", { hasText: "gold" }).first();
+  const cell = table(page, "Journeys").getByRole("cell", { name: "tier=gold" }).first();
+  const [inner, outer] = [await mark.boundingBox(), await cell.boundingBox()];
+  assert.ok(inner.x + inner.width <= outer.x + outer.width, "the match is not cut off");
+  await assertAccessible(page, "requests with their matches");
+}
+
 async function sumOfAField(page) {
   const choose = async (menu, typed) => {
     await page.getByTitle(menu).click();
@@ -291,6 +301,7 @@ try {
   await onPage("a query with a pipe applies to Compare and Live", queryApplies);
   await onPage("a facet takes several values, and a list is one tab stop", facetsAndKeys);
   await onPage("status codes are a column, and a facet that counts like its query", statusCodes);
+  await onPage("a request shows why it matched", whyARequestMatched);
   await onPage("menus of fields are searched, and Chart sums a field", sumOfAField);
   await onPage("Status and Send data say that metrics are discarded", discardedMetrics);
   await onPage("columns and links come from the settings and from the reader", columns);

@@ -24,14 +24,20 @@ export interface JourneysParameters extends Scoped {
   only?: JourneyKind;
   /** Names whose values each journey gets in `fields`. */
   fields?: readonly string[];
+  /** Whether each journey says in `matched` why it was found. */
+  rows?: boolean;
   limit: number;
   cursor?: string | undefined;
 }
 
 export function journeys(p: JourneysParameters, signal?: AbortSignal): Promise<JourneysAnswer> {
-  const { q, start, end, sort, only, cursor, limit } = p;
+  const { q, start, end, sort, only, rows, cursor, limit } = p;
   const fields = p.fields?.join(",");
-  return get("/api/v1/journeys", { q, start, end, fields, sort, only, cursor, limit }, signal);
+  return get(
+    "/api/v1/journeys",
+    { q, start, end, fields, sort, only, rows, cursor, limit },
+    signal,
+  );
 }
 
 export function journeyCounts(

@@ -12,6 +12,7 @@ import { loadNextPage, NextPage } from "../design/NextPage";
 import { Failure } from "../design/Notice";
 import { Notes } from "../query/Notes";
 import { fieldColumn, FieldPairs } from "../records/fieldColumn";
+import { Message } from "../records/RecordMessage";
 import { useScope } from "../scope/ScopeProvider";
 import { useServiceColor } from "../services/ServiceColors";
 import { counted } from "../text/counted";
@@ -156,15 +157,19 @@ function rootOf(row: JourneySummary): { service: string; name: string } {
 
 function RequestCell({ row }: { row: JourneySummary }) {
   const { service, name } = rootOf(row);
+  // The match has a line of its own, because a long title would leave it no room.
   return (
-    <span className="flex min-w-0 items-center gap-2">
-      <JourneyLink id={row.id} className="row-link min-w-0 truncate font-medium">
-        <DataLine text={name || service || "Journey"} />
-      </JourneyLink>
-      {service && (
-        <ServiceName name={service} className="max-w-[40%] shrink-0 text-xs text-muted" />
-      )}
-    </span>
+    <div className={row.matched ? "pt-1 pb-0.5" : undefined}>
+      <span className="flex min-w-0 items-center gap-2">
+        <JourneyLink id={row.id} className="row-link min-w-0 truncate font-medium">
+          <DataLine text={name || service || "Journey"} />
+        </JourneyLink>
+        {service && (
+          <ServiceName name={service} className="max-w-[40%] shrink-0 text-xs text-muted" />
+        )}
+      </span>
+      {row.matched && <Message record={row.matched} />}
+    </div>
   );
 }
 
@@ -226,6 +231,7 @@ function NarrowRow({ row, fields }: { row: JourneySummary; fields: readonly stri
           <FirstError row={row} />
         </span>
       </div>
+      {row.matched && <Message record={row.matched} />}
       <FieldPairs row={row} names={fields} />
     </div>
   );

@@ -31,7 +31,7 @@ function usePagesOf(only: JourneyKind, { sort, fields }: Listing, enabled: boole
     queryKey: ["journeys", q, times, asOf, sort, fields, only],
     queryFn: ({ pageParam, signal }) =>
       journeys(
-        { q, ...times, sort, only, fields, cursor: pageParam, limit: PAGE_JOURNEYS },
+        { q, ...times, sort, only, fields, rows: true, cursor: pageParam, limit: PAGE_JOURNEYS },
         signal,
       ),
     placeholderData: (before) => before,

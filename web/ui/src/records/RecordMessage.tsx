@@ -1,7 +1,7 @@
 // What a row shows of a record in every list: its message, then its fields, and why it matched.
 
 import { Fragment, useLayoutEffect, useMemo, useRef, useState } from "react";
-import type { LogOrSpan, SpanEvent } from "../api";
+import type { LogOrSpan, Row, SpanEvent } from "../api";
 import { DataLine, DataParts } from "../components/Data";
 import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
@@ -11,7 +11,7 @@ import { fitRow, type ShownPair } from "./fitRow";
 import { lineOf, rowOf } from "./message";
 
 interface MessageProps {
-  record: LogOrSpan | SpanEvent;
+  record: LogOrSpan | SpanEvent | Row;
   /** Words to mark beside those that the server has marked. */
   words?: readonly string[];
   /** The fields that the list shows as columns. */

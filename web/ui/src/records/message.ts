@@ -14,7 +14,8 @@ export function shortMessage(record: LogOrSpan): string {
 }
 
 /** Returns the row that the server has made. Without one, a row has only the message. */
-export function rowOf(record: LogOrSpan | SpanEvent): Row {
+export function rowOf(record: LogOrSpan | SpanEvent | Row): Row {
+  if ("pairs" in record) return record;
   return (
     record.row ?? { message: ["kind" in record ? shortMessage(record) : record.name], pairs: [] }
   );
