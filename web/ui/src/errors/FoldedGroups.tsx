@@ -5,6 +5,7 @@ import type { ErrorGroup } from "../api";
 import { ServiceName } from "../components/Tags";
 import { counted } from "../text/counted";
 import { Summary } from "./columns";
+import { sharedPart } from "./folding";
 import { GroupDetail } from "./GroupDetail";
 
 export function FoldedGroups({ groups }: { groups: readonly ErrorGroup[] }) {
@@ -37,7 +38,9 @@ function FoldedGroup({ group }: { group: ErrorGroup }) {
           <Summary group={group} />
         </div>
         <ServiceName name={group.service} className="max-w-[25%] max-sm:hidden" />
-        <span className="text-xs text-muted tabular-nums">{counted(group.count, "record")}</span>
+        <span className="text-xs text-muted tabular-nums">
+          {sharedPart(group) ?? counted(group.count, "record")}
+        </span>
       </div>
       {isOpen && <GroupDetail group={group} />}
     </li>

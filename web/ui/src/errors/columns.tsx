@@ -8,7 +8,7 @@ import { Spark } from "../design/Spark";
 import { counted } from "../text/counted";
 import type { Zone } from "../time/instant";
 import { TimeCell, timeColumnWidth } from "../time/TimeCell";
-import type { LeadingGroup } from "./folding";
+import { foldedText, type LeadingGroup } from "./folding";
 
 const REQUESTS: Column<LeadingGroup> = {
   id: "requests",
@@ -76,7 +76,6 @@ export function groupColumns(
 /** Shows what a group is, and how much is folded below it. */
 export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
   const folded = "folded" in group ? group.folded : [];
-  const foldedRecords = folded.reduce((all, one) => all + one.count, 0);
   return (
     <div className="py-1.5">
       <p className="flex items-center gap-2">
@@ -93,12 +92,7 @@ export function Summary({ group }: { group: ErrorGroup | LeadingGroup }) {
           <DataLine text={group.location} />
         </p>
       )}
-      {folded.length > 0 && (
-        <p className="truncate text-xs text-muted">
-          + {counted(folded.length, "group")} of the same requests,{" "}
-          {counted(foldedRecords, "record")}
-        </p>
-      )}
+      {folded.length > 0 && <p className="truncate text-xs text-muted">{foldedText(folded)}</p>}
     </div>
   );
 }
