@@ -26,6 +26,8 @@ function job(n, time) {
     time,
     level: fails ? "error" : "info",
     message: `job ${n} ended`,
+    // The number of a kind of message, as MongoDB writes it, is no request id.
+    attributes: { id: 51_803 },
   };
 }
 

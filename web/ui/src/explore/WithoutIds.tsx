@@ -10,7 +10,8 @@ import { useVolume } from "./useVolume";
 
 export function WithoutIds() {
   const { query, times, asOf, go } = useScope();
-  const q = addCondition(withoutTable(query), "-id:*");
+  // `id` would also test an attribute of that name.
+  const q = addCondition(withoutTable(query), "-request_id:* -trace_id:*");
   // Every span has an id.
   const { value: volume, isSettled } = useVolume(query);
   const mayHaveLogs = volume === null || volume.spans < volume.total;
