@@ -128,16 +128,20 @@ async function facetsAndKeys(page) {
 async function statusCodes(page) {
   await open(page, "service:shop");
   await table(page, "Journeys").getByRole("cell", { name: "500", exact: true }).first().waitFor();
-  const codes = field(page, "status code");
+  const codes = field(page, "status");
   await codes
     .getByRole("listitem")
     .filter({ hasText: /^50040$/ })
     .waitFor();
   await button(codes, "500").click();
   await tab(page, "Records 40").click();
+  await codes
+    .getByRole("listitem")
+    .filter({ hasText: /^20040$/ })
+    .waitFor();
   await button(codes, "500").click();
   await hasQuery(page, "service:shop");
-  const failed = button(field(page, "span status"), "error");
+  const failed = button(codes, "error");
   await failed.click();
   await tab(page, "Records 40").waitFor();
   await failed.click();
@@ -196,7 +200,7 @@ async function columns(page) {
   await field(page, "user.id").hover();
   await button(page, "Add the column user.id").click();
   await requests.getByRole("cell", { name: "a&b 0" }).waitFor();
-  assert.equal(new URL(page.url()).searchParams.get("rcols"), "status_code,env,user.id");
+  assert.equal(new URL(page.url()).searchParams.get("rcols"), "status,env,user.id");
 
   await tab(page, "Records").click();
   await button(table(page, "Records"), "Unfold").last().click();

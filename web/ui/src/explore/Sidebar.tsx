@@ -13,25 +13,9 @@ import type { ColumnChoice } from "./useColumnChoice";
 import { useFacets } from "./useFacets";
 
 /** They are open at first, in the order in which people ask. */
-const USUAL_FIELDS = [
-  "service",
-  "level",
-  "status_code",
-  "needle.status",
-  "attr.status",
-  "name",
-  "version",
-  "env",
-  "host",
-];
-/** `status` reads all three of these, so its counts would differ from those of its conditions. */
-const TITLES = new Map([
-  ["status_code", "status code"],
-  ["needle.status", "span status"],
-  ["attr.status", "status"],
-]);
-/** `body` is the message, and the three fields above stand for `status`. */
-const UNLISTED = new Set(["body", "status"]);
+const USUAL_FIELDS = ["service", "level", "status", "name", "version", "env", "host"];
+/** `body` is the message. */
+const UNLISTED = new Set(["body"]);
 const STORAGE_KEY = "needle.facets";
 /** The server takes no more names. */
 const NAMES_MAX = 32;
@@ -50,7 +34,8 @@ export function Sidebar({ isOpen, columns }: SidebarProps) {
   const [typed, setTyped] = useState("");
   const [fieldsShown, setFieldsShown] = useState(FIRST_FIELDS);
   const open = useOpenFields();
-  const all = useFacets({ names: open.names, limit: open.limit });
+  // The counts of `status` are sums of two lists, which must reach beyond what is shown.
+  const all = useFacets({ names: open.names, limit: Math.max(open.limit, FOUND_VALUES) });
   const wanted = typed.trim().toLowerCase();
   const find = useSettled(wanted);
   const found = useFacets({ names: USUAL_FIELDS, find, limit: FOUND_VALUES });
@@ -89,7 +74,6 @@ export function Sidebar({ isOpen, columns }: SidebarProps) {
             <SidebarField
               key={name}
               name={name}
-              title={TITLES.get(name) ?? name}
               count={count}
               isOpen={showsMatches || open.has(name)}
               facet={showsMatches ? matches : facet}
@@ -161,8 +145,7 @@ interface Answers {
   wanted: string;
 }
 
-const hasText = (name: string, wanted: string) =>
-  (TITLES.get(name) ?? name).toLowerCase().includes(wanted) || name.toLowerCase().includes(wanted);
+const hasText = (name: string, wanted: string) => name.toLowerCase().includes(wanted);
 
 /** Returns the fields to list: the usual ones that have values, and then all others by name. */
 function entriesOf({ fields, facets, found, wanted }: Answers) {

@@ -22,7 +22,6 @@ const VALUE_LENGTH_MAX = 500;
 
 interface SidebarFieldProps {
   name: string;
-  title: string;
   /** The number of matches that have the field. */
   count: number | undefined;
   isOpen: boolean;
@@ -42,7 +41,7 @@ interface SidebarFieldProps {
 
 export function SidebarField(props: SidebarFieldProps) {
   const { name, count, isOpen, isStale, isStop, columns, onToggle } = props;
-  const title = visibleText(props.title);
+  const title = visibleText(name);
   const isColumn = columns?.names.includes(name) ?? false;
   const action = `${isColumn ? "Remove" : "Add"} the column ${title}`;
   return (

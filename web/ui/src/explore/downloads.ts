@@ -4,7 +4,6 @@ import {
   aggregateAddress,
   completenessOfPages,
   errorOf,
-  journeys,
   OR_PART,
   search,
   type AggregateParameters,
@@ -18,6 +17,7 @@ import { errorOfRow, fieldOf, journeyIdOf } from "../records/message";
 import { counted } from "../text/counted";
 import { csvText } from "../text/csv";
 import { jsonText, messageOf } from "../text/value";
+import { journeysWithStatus } from "./status";
 
 export type Format = "csv" | "ndjson";
 
@@ -64,7 +64,7 @@ export async function saveRequests(
   format: Format,
 ): Promise<Saved> {
   const { rows, saved } = await readPages(REQUESTS, async (cursor, limit) => {
-    const page = await journeys({ ...wanted, limit, cursor });
+    const page = await journeysWithStatus({ ...wanted, limit, cursor });
     return { ...page, rows: page.journeys };
   });
   const columns = wanted.fields ?? [];

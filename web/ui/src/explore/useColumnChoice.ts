@@ -17,8 +17,8 @@ export interface ColumnChoice {
 
 /** Those of the settings and of the steps follow them. */
 const RECORD_COLUMNS = ["service", "level"];
-const REQUEST_COLUMNS = ["status_code"];
-/** The server takes no more names. Those of the settings have priority. */
+const REQUEST_COLUMNS = ["status"];
+/** The server takes 32 names, and `status` needs two. Those of the settings have priority. */
 const COLUMNS_MAX = 32;
 /** In the address: no column. An empty parameter would be left out, and mean the defaults. */
 const NONE = ",";
@@ -30,10 +30,11 @@ export function useColumnChoice(list: "records" | "requests"): ColumnChoice {
   const chosen = useSearch({ from: "/explore" })[parameter];
   const settings = useQuery(uiSettings).data;
   const defaults = useMemo(() => {
-    if (list === "requests")
-      return distinct([...REQUEST_COLUMNS, ...(settings?.request_columns ?? [])]).slice(
-        -COLUMNS_MAX,
-      );
+    if (list === "requests") {
+      const given = settings?.request_columns ?? [];
+      const all = distinct([...REQUEST_COLUMNS, ...given]);
+      return all.length < COLUMNS_MAX ? all : distinct(given).slice(-COLUMNS_MAX);
+    }
     const given = settings?.record_columns ?? [];
     return distinct([...RECORD_COLUMNS, ...given, ...query.fields]);
   }, [list, settings, query.fields]);

@@ -4,6 +4,7 @@ import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { facets, type ApiError, type FacetsAnswer, type FacetsParameters } from "../api";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
+import { withWholeStatus } from "./status";
 
 export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "limit">) {
   const { query, range, times, asOf } = useScope();
@@ -12,10 +13,15 @@ export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "lim
   const about = `${range.from} ${range.to} ${q}`;
   const { data, error, isFetching } = useQuery<FacetsAnswer & { about: string }, ApiError>({
     queryKey: ["facets", about, wanted, times, asOf],
-    queryFn: async ({ signal }) => ({
-      ...(await facets({ q, ...times, ...wanted }, signal)),
-      about,
-    }),
+    queryFn: async ({ signal }) => {
+      const asked = { q, ...times, ...wanted };
+      const answer = await facets(asked, signal);
+      return {
+        ...answer,
+        facets: await withWholeStatus(answer.facets, query, asked, signal),
+        about,
+      };
+    },
     placeholderData: keepPreviousData,
     enabled: wanted.find !== "",
     retry: false,

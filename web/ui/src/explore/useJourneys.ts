@@ -1,9 +1,10 @@
 // The requests of the scope, page by page.
 
-import { journeys, type JourneyKind, type JourneysAnswer, type JourneysSort } from "../api";
+import type { JourneyKind, JourneysAnswer, JourneysSort } from "../api";
 import { usePages } from "../api/usePages";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
+import { journeysWithStatus } from "./status";
 
 /** More than a screen shows, so that a search needs no second page. */
 const PAGE_JOURNEYS = 60;
@@ -30,7 +31,7 @@ function usePagesOf(only: JourneyKind, { sort, fields }: Listing, enabled: boole
   return usePages<JourneysAnswer>({
     queryKey: ["journeys", q, times, asOf, sort, fields, only],
     queryFn: ({ pageParam, signal }) =>
-      journeys(
+      journeysWithStatus(
         { q, ...times, sort, only, fields, rows: true, cursor: pageParam, limit: PAGE_JOURNEYS },
         signal,
       ),
