@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { LogOrSpan } from "../api";
+import type { LogOrSpan, Row } from "../api";
 import { LOG } from "../api/samples";
-import { shortMessage, withoutRows } from "./message";
+import { errorOfRow, shortMessage, withoutRows } from "./message";
 
 const log = (body: string, more: Partial<LogOrSpan> = {}): LogOrSpan => ({
   ...LOG,
@@ -20,4 +20,14 @@ it("copies a record without its rows, and with an attribute of that name", () =>
   const stored = log("a", { attributes: { row: 1 }, events: [event] });
   const listed = { ...stored, row, events: [{ ...event, row }] };
   expect(withoutRows({ span: listed, logs: [listed] })).toEqual({ span: stored, logs: [stored] });
+});
+
+it("names the whole error, also if a part of it has matched", () => {
+  const pairs: Row["pairs"] = [
+    { key: "err.message", value: ["no answer: ", "ETIMEDOUT", ""], kind: "match" },
+    { key: "err.type", value: ["GatewayError"], kind: "error" },
+    { key: "user", value: ["ada"], kind: "field" },
+  ];
+  const record = log("failed", { row: { message: ["failed"], pairs } });
+  expect(errorOfRow(record)).toBe("GatewayError: no answer: ETIMEDOUT");
 });

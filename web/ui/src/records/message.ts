@@ -27,14 +27,21 @@ export function lineOf({ message, pairs }: Row, note = ""): string {
   return [message.join("") + note, ...texts].join(" ");
 }
 
+/** The keys of the type and the message of an error. */
+const ERROR_KEY = /^(err|error|(err|error|exception)\.(type|kind|message))$/;
+const TYPE_KEY = /\.(type|kind)$/;
+
 /** Returns whether a pair is the error of its record. One that has matched is known by its key. */
 export function isErrorPair({ kind, key }: Row["pairs"][number]): boolean {
-  return kind === "error" || (kind === "match" && key === "error");
+  return kind === "error" || (kind === "match" && ERROR_KEY.test(key));
 }
 
-/** Returns the error that the row of a record names. */
+/** Returns the error that the row of a record names, as "type: message". */
 export function errorOfRow({ row }: LogOrSpan): string {
-  return row?.pairs.find(isErrorPair)?.value.join("") ?? "";
+  const pairs = row?.pairs.filter(isErrorPair) ?? [];
+  const types = pairs.filter(({ key }) => TYPE_KEY.test(key));
+  const texts = [...types, ...pairs].map(({ value }) => value.join(""));
+  return [...new Set(texts)].join(": ");
 }
 
 /** The fields that hold the records and events of a record or of a journey's node. */
