@@ -5,6 +5,8 @@ import type { Attributes, LogOrSpan, SpanEvent } from "../api";
 import { condition } from "../query/edit";
 import { visibleText } from "../text/visible";
 import { jsonText, sortedEntries, valueText } from "../text/value";
+import { TimeCell } from "../time/TimeCell";
+import { useZone } from "../time/useZone";
 import { CopyButton } from "../design/Copy";
 import { AttributeField } from "./AttributeField";
 import { DataBlock, DataLine } from "./Data";
@@ -232,11 +234,12 @@ function Events({ title, events }: { title: string; events: SpanEvent[] | undefi
 }
 
 function EventFields({ event }: { event: SpanEvent }) {
+  const zone = useZone();
   return (
     <div className="px-2.5 py-1.5">
       <dt className="data flex gap-2 font-mono text-sm">
         <span className="font-semibold">{visibleText(event.name ?? "event")}</span>
-        <span className="text-faint">{event.timestamp}</span>
+        <TimeCell time={event.timestamp} zone={zone} exact />
       </dt>
       <dd className="mt-1 space-y-1">
         {sortedEntries(event.attributes).map(([key, value]) => (

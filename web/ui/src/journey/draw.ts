@@ -141,13 +141,13 @@ function paintNode(
   else paintSolid(context, left, top, width, barHeight);
   if (!look.plain)
     for (const gap of look.gaps) paintGap(context, stage, gap, top, barHeight, color);
-  if (look.selected) for (const gap of look.gaps) paintGapWords(context, stage, gap, height);
   if (flags & FLAG_ERROR) paintErrorEnd(context, stage, left, top, width, barHeight);
   if (flags & FLAG_CRITICAL) {
     context.fillStyle = stage.palette.thread;
     context.fillRect(left, top + barHeight + 2, width, 2);
   }
   paintTicks(context, stage, model, node, top, barHeight);
+  if (look.selected) for (const gap of look.gaps) paintGapWords(context, stage, gap, height);
   const reach = look.collapsed
     ? Math.max(left + width, clampPixel(stage.x(model.subtreeUntil[node] ?? 0), stage.width))
     : left + width;

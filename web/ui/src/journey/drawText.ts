@@ -4,7 +4,10 @@ import { gapText, type Gap } from "./marks";
 import { FLAG_ERROR, FLAG_INFERRED, FLAG_MISSING } from "./model";
 import type { Stage } from "./stage";
 
-/** What the span waited for, over its gap. */
+/** The words leave the ends of a gap in view, and the mark of an error. */
+const GAP_MARGIN = 14;
+
+/** What the span waited for, over its gap if it fits there. The details always say it. */
 export function paintGapWords(
   context: CanvasRenderingContext2D,
   stage: Stage,
@@ -15,8 +18,8 @@ export function paintGapWords(
   const until = Math.min(stage.width, stage.x(gap.until));
   const text = gapText(gap);
   const width = widthOf(context, stage, text) + 12;
-  if (until - from < 8) return;
-  const left = Math.min(Math.max(4, (from + until - width) / 2), stage.width - width - 4);
+  if (until - from < width + 2 * GAP_MARGIN) return;
+  const left = (from + until - width) / 2;
   context.fillStyle = stage.palette.surface;
   context.strokeStyle = stage.palette.lineStrong;
   context.lineWidth = 1;
