@@ -103,12 +103,25 @@ export function movedRange(times: ResolvedRange, move: Move, nowMillis: number):
   const newLength = move === "wider" ? 2 * length : length;
   const newEnd = end + { earlier: -1, later: 1, wider: 0.5 }[move] * length;
   // A range that reaches now moves with the clock.
-  if (move !== "earlier" && newEnd >= nowMillis) return { from: relativeText(newLength), to: "" };
+  if (move !== "earlier" && newEnd >= nowMillis)
+    return { from: relativeText(move === "wider" ? roundLength(newLength) : newLength), to: "" };
 
   // The milliseconds of the moment at which a page was opened mean nothing to its reader.
   const to = length >= 60_000 ? Math.floor(newEnd / 1000) * 1000 : newEnd;
   const iso = (millis: number) => new Date(Math.max(0, millis)).toISOString();
   return { from: iso(to - newLength), to: iso(to) };
+}
+
+const ROUND_MILLIS = [
+  ...[1, 2, 5, 10, 15, 30].map((seconds) => seconds * 1000),
+  ...[1, 2, 5, 10, 15, 20, 30].map((minutes) => minutes * 60_000),
+  ...[1, 2, 3, 4, 6, 8, 12].map((hours) => hours * 3_600_000),
+];
+const DAY_MILLIS = 86_400_000;
+
+/** Rounds up to a length that a person would choose. */
+function roundLength(millis: number): number {
+  return ROUND_MILLIS.find((one) => one >= millis) ?? Math.ceil(millis / DAY_MILLIS) * DAY_MILLIS;
 }
 
 /** "2h", "90s". A day is "24h", like its preset. */

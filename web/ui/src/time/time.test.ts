@@ -79,6 +79,7 @@ describe("ranges", () => {
     ["11:00", "12:00", "wider", "2026-11-20 10:30 → 12:30"],
     ["12:30", "13:30", "later", "Last hour"],
     ["13:00", "14:00", "wider", "Last 2h"],
+    ["13:51:51", "14:00", "wider", "Last 20m"],
     ["13:00", "14:00", "later", null],
     ["", "13:00", "earlier", null],
   ] as const)("moves %s to %s %s", (from, to, move, expected) => {
