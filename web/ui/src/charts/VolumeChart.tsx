@@ -85,7 +85,7 @@ export function VolumeChart(props: VolumeChartProps) {
           {bar ? describeTimes(bar.from, bar.until, zone) : counted(bars.total, "record")}
         </span>
         {children}
-        <span className="ml-auto flex gap-3">
+        <span className="chart-keys" title={describe(hovered)}>
           {LAYERS.filter((layer) => totals[layer] > 0).map((layer) => (
             <span
               key={layer}
