@@ -19,6 +19,20 @@ const REQUESTS: Column<LeadingGroup> = {
   cell: (group) => <span className="font-medium">{group.requests.toLocaleString("en")}</span>,
 };
 
+const VERSION: Column<LeadingGroup> = {
+  id: "version",
+  title: "First version",
+  width: "96px",
+  wideOnly: true,
+  cell: (group) => <DataLine text={group.first_version ?? "–"} className="text-muted" />,
+};
+
+/** As wide as the longest name with its dot. The head has a smaller font, so `ch` would differ. */
+function serviceWidth(groups: readonly ErrorGroup[]): string {
+  const characters = Math.max(0, ...groups.map((group) => group.service.length));
+  return `clamp(72px, ${20 + 7.5 * characters}px, 16%)`;
+}
+
 export function groupColumns(
   groups: readonly LeadingGroup[],
   zone: Zone,
@@ -42,7 +56,7 @@ export function groupColumns(
     {
       id: "service",
       title: "Service",
-      width: "minmax(80px, 16%)",
+      width: serviceWidth(groups),
       sortBy: (group) => group.service,
       cell: (group) => <ServiceName name={group.service} className="max-w-full" />,
     },
@@ -61,13 +75,7 @@ export function groupColumns(
       width: "96px",
       cell: (group) => <Spark values={group.trend} max={trendMax} tone="error" />,
     },
-    {
-      id: "version",
-      title: "First version",
-      width: "96px",
-      wideOnly: true,
-      cell: (group) => <DataLine text={group.first_version ?? "–"} className="text-muted" />,
-    },
+    ...(groups.some((group) => group.first_version) ? [VERSION] : []),
     time("first", "First seen", (group) => group.first_seen),
     time("last", "Last seen", (group) => group.last_seen),
   ];
