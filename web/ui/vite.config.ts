@@ -4,7 +4,7 @@ import { defineConfig } from "vite";
 
 // A running needle that answers while the UI is developed: `needle demo` has something to see.
 const target = process.env["NEEDLE_URL"] ?? "http://127.0.0.1:7117";
-const proxy = Object.fromEntries(["/api", "/metrics"].map((path) => [path, { target }]));
+const proxy = Object.fromEntries(["/api", "/v1", "/metrics"].map((path) => [path, { target }]));
 
 export default defineConfig({
   base: "/",
