@@ -11,6 +11,9 @@ type WithFields = Pick<LogOrSpan, "fields">;
 
 const TITLE_LENGTH_MAX = 500;
 
+/** Estimates the width of a heading with its arrow and its edge. */
+const headingPixels = (name: string) => 32 + 7 * name.length;
+
 /** No column of the list itself has such an id. */
 export const columnId = (field: string) => `field ${field}`;
 
@@ -18,7 +21,7 @@ export function fieldColumn<Row extends WithFields>(name: string): Column<Row> {
   return {
     id: columnId(name),
     title: visibleText(name),
-    width: "minmax(48px, 128px)",
+    width: `minmax(48px, clamp(128px, ${headingPixels(name)}px, 200px))`,
     cell: (row) => {
       const text = shownField(row, name);
       return (
