@@ -152,7 +152,7 @@ async function statusCodes(page) {
 async function whyARequestMatched(page) {
   await page.setViewportSize({ width: 1280, height: 800 });
   await open(page, "tier:gold", { view: "journeys" });
-  const mark = table(page, "Journeys").locator("mark", { hasText: "gold" }).first();
+  const mark = table(page, "Journeys").locator(".marked", { hasText: "gold" }).first();
   const cell = table(page, "Journeys").getByRole("cell", { name: "tier=gold" }).first();
   const [inner, outer] = [await mark.boundingBox(), await cell.boundingBox()];
   assert.ok(inner.x + inner.width <= outer.x + outer.width, "the match is not cut off");

@@ -115,7 +115,7 @@ function useColumns(
         width: "minmax(180px, 2fr)",
         cell: (row) => <RequestCell row={row} />,
       },
-      ...fields.map(fieldColumn<JourneySummary>),
+      ...fields.map(requestFieldColumn),
       {
         id: "duration",
         title: "Duration",
@@ -148,6 +148,11 @@ function useColumns(
       },
     ];
   }, [rows, fields, zone, width]);
+}
+
+/** A status code has three digits, and leaves its room to the request and its match. */
+function requestFieldColumn(name: string): Column<JourneySummary> {
+  return { ...fieldColumn(name), ...(name === "status" && { width: "64px" }) };
 }
 
 /** Returns the service and the label of the root. A request of logs has a title instead. */
