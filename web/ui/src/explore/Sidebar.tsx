@@ -17,8 +17,8 @@ const USUAL_FIELDS = ["service", "level", "status", "name", "version", "env", "h
 /** `body` is the message. */
 const UNLISTED = new Set(["body"]);
 const STORAGE_KEY = "needle.facets";
-/** The server takes no more names. */
-const NAMES_MAX = 32;
+/** The server takes 32 names, and `status` needs two more than its own. */
+const NAMES_MAX = 30;
 const FIRST_VALUES = 6;
 const FOUND_VALUES = 24;
 const FIRST_FIELDS = 100;

@@ -5,6 +5,7 @@
 // The code of these records is read from `status_code`.
 
 import {
+  facets,
   fieldValues,
   journeys,
   type Facet,
@@ -18,6 +19,7 @@ import { fieldOf } from "../records/message";
 
 const STATUS = "status";
 const STATUS_CODE = "status_code";
+const STATUS_KEY = "attr.status";
 /** The condition for the records whose `status` is a word. */
 const HAS_STATUS_WORD = "(kind:span OR (attr.status:* -attr.status>=0))";
 /** It says nothing about a span. */
@@ -31,24 +33,39 @@ const NO_STATUS: Facet = { name: STATUS, values: [], other: 0, exact: true };
 /** It turns the counts of `status` into lower bounds. */
 const UNKNOWN: Counts = { values: [], other: 0, exact: false };
 
-/** Completes the facet of `status`. That takes a request if a word may hide a code. */
-export async function withWholeStatus(
-  facets: Facet[],
+/** Asks for the facets of a query, with all codes in that of `status`. */
+export async function facetsWithStatus(query: Query, asked: FacetsParameters, signal: AbortSignal) {
+  const parts = [STATUS_CODE, STATUS_KEY].filter((name) => !asked.names.includes(name));
+  const answer = await facets({ ...asked, names: [...asked.names, ...parts] }, signal);
+  const status = await wholeStatus(answer.facets, query, asked, signal);
+  const others = answer.facets.filter(({ name }) => name !== STATUS && !parts.includes(name));
+  return { ...answer, facets: status.values.length > 0 ? [...others, status] : others };
+}
+
+async function wholeStatus(
+  found: readonly Facet[],
   query: Query,
   { start, end, limit, find = "" }: FacetsParameters,
   signal: AbortSignal,
-): Promise<Facet[]> {
-  const status = facets.find(({ name }) => name === STATUS) ?? NO_STATUS;
-  if (!isCode(find) && status.values.every(({ value }) => isCode(value))) return facets;
+): Promise<Facet> {
+  const facetOf = (name: string) => found.find((facet) => facet.name === name) ?? NO_STATUS;
+  const status = facetOf(STATUS);
+  const words = status.values.filter(({ value }) => !isCode(value));
+  // A search for digits lists no words, although there may be some.
+  if (words.length === 0 && !isCode(find)) return status;
+
+  // Without a code in the key `status`, `status_code` has all codes that the query allows.
+  const unselected = withAnyStatus(query);
+  const isKeyUsed = facetOf(STATUS_KEY).values.some(({ value }) => isCode(value));
+  if (!isKeyUsed && unselected.text === query.text)
+    return withCodes({ ...status, values: words }, facetOf(STATUS_CODE));
 
   // The other fields of the sidebar stay if this request fails.
-  const q = addCondition(withoutTable(withAnyStatus(query)), HAS_STATUS_WORD);
+  const q = addCondition(withoutTable(unselected), HAS_STATUS_WORD);
   const asked = { name: STATUS_CODE, q, ...(start && { start }), ...(end && { end }), limit };
   const hidden: Counts = await fieldValues(asked, signal).catch(() => UNKNOWN);
   const values = hidden.values.filter(({ value }) => value.includes(find));
-  const whole = withCodes(status, { ...hidden, values });
-  const others = facets.filter((facet) => facet !== status);
-  return whole.values.length > 0 ? [...others, whole] : others;
+  return withCodes(status, { ...hidden, values });
 }
 
 /** Takes the chosen values of `status` out of a query, as a facet does. All offsets stay valid. */

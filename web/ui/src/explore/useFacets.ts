@@ -1,10 +1,10 @@
 // The fields of the matches, and the most frequent values of some of them.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { facets, type ApiError, type FacetsAnswer, type FacetsParameters } from "../api";
+import type { ApiError, FacetsAnswer, FacetsParameters } from "../api";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
-import { withWholeStatus } from "./status";
+import { facetsWithStatus } from "./status";
 
 export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "limit">) {
   const { query, range, times, asOf } = useScope();
@@ -13,15 +13,10 @@ export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "lim
   const about = `${range.from} ${range.to} ${q}`;
   const { data, error, isFetching } = useQuery<FacetsAnswer & { about: string }, ApiError>({
     queryKey: ["facets", about, wanted, times, asOf],
-    queryFn: async ({ signal }) => {
-      const asked = { q, ...times, ...wanted };
-      const answer = await facets(asked, signal);
-      return {
-        ...answer,
-        facets: await withWholeStatus(answer.facets, query, asked, signal),
-        about,
-      };
-    },
+    queryFn: async ({ signal }) => ({
+      ...(await facetsWithStatus(query, { q, ...times, ...wanted }, signal)),
+      about,
+    }),
     placeholderData: keepPreviousData,
     enabled: wanted.find !== "",
     retry: false,
