@@ -227,5 +227,14 @@ fn one_request_has_the_fields_of_the_matches_and_their_values() {
         facets(&[("q", "level:info"), ("names", "level,service,trace_id,absent")]),
         ["level:error=3", "level:info=1", "service:checkout-api=1"]
     );
-    assert_eq!(facets(&[("names", "level"), ("find", "UE49")]), ["attr.attr.field49:value49=1"]);
+    assert_eq!(facets(&[("names", "level"), ("find", "UE49")]), ["attr.field49:value49=1"]);
+
+    // A status code has the count of its condition, whichever key holds it.
+    let mut span = otlp::span(&[7; 16], "GET /cart", otlp::now(), otlp::now());
+    span.attributes = vec![otlp::text_attribute("http.response.status_code", "502")];
+    let spans = serde_json::to_vec(&otlp::traces(vec![otlp::spans_of("web", vec![span])]));
+    server.post("/v1/traces", "application/json", spans.unwrap()).expect(200);
+    server.send_lines(&[json!({"msg": "handled", "status": 502})]);
+    assert_eq!(facets(&[("names", "status")]), ["status:502=3"]);
+    assert_eq!(stdout_of(&server.cli(&["grep", "-c", "status:502"])), "3\n");
 }

@@ -1,8 +1,8 @@
 //! Answers with the fields of matching records and the values of several of them at once, for the
 //! sidebar of a list.
 
+use needle_storage::HistogramCounts;
 use needle_storage::model::{Tenant, UnixNanos};
-use needle_storage::predicate::Predicate;
 
 use super::QueryEngine;
 use super::context::QueryContext;
@@ -18,6 +18,10 @@ use crate::rollups::reader::Reader;
 use crate::search::field_rollups;
 use crate::search::fields::{self, ValuesPlan, named_values};
 use crate::search::histogram::facet;
+
+const STATUS: &str = "status";
+/// The condition for the records whose `status` is a word.
+const HAS_STATUS_WORD: &str = "kind:span OR (attr.status:* -attr.status>=0)";
 
 impl QueryEngine {
     /// Lists the fields of matching records, and the most frequent values of some of them.
@@ -69,13 +73,13 @@ impl QueryContext {
                 continue;
             }
             let of = Scope { query: without_selection(&scope.query, &name)?, ..scope.clone() };
-            let selection = self.unreported().select(&of.query, start, scope.end)?;
-            let (snapshot, predicate): (_, Predicate) = selection.derived_without_deadline();
             let wanted =
                 FieldValuesRequest { name, of, limit: request.limit, ..Default::default() };
-            let plan = ValuesPlan::of(&wanted, predicate)?;
+            let (plan, mut counts) = self.value_counts(&wanted)?;
+            if wanted.name == STATUS {
+                self.add_status_codes(&wanted.of, &mut counts)?;
+            }
 
-            let mut counts = snapshot.histogram(&plan.histogram, &cancelled)?;
             let part = request.find.to_lowercase();
             let has_part = |value: &String| value.to_lowercase().contains(&part);
             counts.groups.retain(|group| group.value.as_ref().is_some_and(has_part));
@@ -88,6 +92,41 @@ impl QueryContext {
             }
         }
         Ok(answer)
+    }
+
+    fn value_counts(
+        &self,
+        wanted: &FieldValuesRequest,
+    ) -> Result<(ValuesPlan, HistogramCounts), QueryError> {
+        let Scope { query, start, end } = &wanted.of;
+        let selection = self.unreported().select(query, *start, *end)?;
+        let (snapshot, predicate) = selection.derived_without_deadline();
+        let plan = ValuesPlan::of(wanted, predicate)?;
+        let counts = snapshot.histogram(&plan.histogram, &self.cancelled())?;
+        Ok((plan, counts))
+    }
+
+    /// Makes the counts of `status` equal those of its conditions. The value of a span is a word,
+    /// but `status:500` also finds it by its HTTP status code.
+    fn add_status_codes(&self, of: &Scope, counts: &mut HistogramCounts) -> Result<(), QueryError> {
+        let is_code = |value: &str| value.starts_with(|first: char| first.is_ascii_digit());
+        let mut values = counts.groups.iter().filter_map(|group| group.value.as_deref());
+        if values.all(is_code) {
+            return Ok(());
+        }
+
+        let query = Query::parse(&Query::parse(HAS_STATUS_WORD)?.text_within(&of.query))?;
+        let of = Scope { query, ..of.clone() };
+        let wanted = FieldValuesRequest { name: "status_code".into(), of, ..Default::default() };
+        let (_, mut codes) = self.value_counts(&wanted)?;
+        codes.groups.retain(|group| group.value.as_deref().is_some_and(is_code));
+
+        // `unset` says nothing about a span.
+        counts.groups.retain(|group| group.value.as_deref() != Some("unset"));
+        counts.groups.extend(codes.groups);
+        counts.overflow.extend(codes.overflow);
+        counts.coverage.include(codes.coverage);
+        Ok(())
     }
 
     /// The fields in which the newest records with a text have it.

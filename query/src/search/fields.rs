@@ -202,17 +202,22 @@ impl ValuesPlan {
     }
 
     pub(crate) fn answer(&self, counts: HistogramCounts) -> FieldValuesAnswer {
-        let (mut values, mut without, mut unlike) = (Vec::new(), 0, 0);
+        let mut by_value: BTreeMap<String, u64> = BTreeMap::new();
+        let mut without = 0;
+        let mut unlike = 0;
         for group in counts.groups {
             let count = group.total();
             match group.value {
                 Some(value) if value.to_lowercase().starts_with(&self.prefix) => {
-                    values.push(FieldValue { value, count });
+                    *by_value.entry(value).or_default() += count;
                 }
                 Some(_) => unlike += count,
                 None => without = count,
             }
         }
+
+        let values = by_value.into_iter().map(|(value, count)| FieldValue { value, count });
+        let mut values = Vec::from_iter(values);
         values.sort_unstable_by(|a, b| b.count.cmp(&a.count).then_with(|| a.value.cmp(&b.value)));
         let beyond: u64 = counts.overflow.iter().sum();
         let cut = values.split_off(self.limit.min(values.len()));

@@ -221,8 +221,7 @@ async function oneRound(page) {
   const asked = [];
   let pending = 0;
   // The status is polled, and the box asks for fields while it is typed in.
-  const isCounted = (request) =>
-    /\/api\/v1\/(?!status|fields(?!\/status_code))/.test(request.url());
+  const isCounted = (request) => /\/api\/v1\/(?!status|fields)/.test(request.url());
   page.on("request", (request) => {
     if (!isCounted(request)) return;
     asked.push(new URL(request.url()));

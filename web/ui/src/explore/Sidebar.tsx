@@ -17,8 +17,8 @@ const USUAL_FIELDS = ["service", "level", "status", "name", "version", "env", "h
 /** `body` is the message. */
 const UNLISTED = new Set(["body"]);
 const STORAGE_KEY = "needle.facets";
-/** The server takes 32 names, and `status` needs two more than its own. */
-const NAMES_MAX = 30;
+/** The server takes no more names. */
+const NAMES_MAX = 32;
 const FIRST_VALUES = 6;
 const FOUND_VALUES = 24;
 const FIRST_FIELDS = 100;
@@ -34,8 +34,7 @@ export function Sidebar({ isOpen, columns }: SidebarProps) {
   const [typed, setTyped] = useState("");
   const [fieldsShown, setFieldsShown] = useState(FIRST_FIELDS);
   const open = useOpenFields();
-  // The counts of `status` are sums of two lists, which must reach beyond what is shown.
-  const all = useFacets({ names: open.names, limit: Math.max(open.limit, FOUND_VALUES) });
+  const all = useFacets({ names: open.names, limit: open.limit });
   const wanted = typed.trim().toLowerCase();
   const find = useSettled(wanted);
   const found = useFacets({ names: USUAL_FIELDS, find, limit: FOUND_VALUES });

@@ -1,10 +1,9 @@
 // The fields of the matches, and the most frequent values of some of them.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import type { ApiError, FacetsAnswer, FacetsParameters } from "../api";
+import { facets, type ApiError, type FacetsAnswer, type FacetsParameters } from "../api";
 import { recordsPart } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
-import { facetsWithStatus } from "./status";
 
 export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "limit">) {
   const { query, range, times, asOf } = useScope();
@@ -14,7 +13,7 @@ export function useFacets(wanted: Pick<FacetsParameters, "names" | "find" | "lim
   const { data, error, isFetching } = useQuery<FacetsAnswer & { about: string }, ApiError>({
     queryKey: ["facets", about, wanted, times, asOf],
     queryFn: async ({ signal }) => ({
-      ...(await facetsWithStatus(query, { q, ...times, ...wanted }, signal)),
+      ...(await facets({ q, ...times, ...wanted }, signal)),
       about,
     }),
     placeholderData: keepPreviousData,
