@@ -49,7 +49,7 @@ pub use output::human_duration::human_duration;
 pub use output::plain_text::{
     cell_text, journey_id, one_line, record_line, record_message, time_text,
 };
-pub use output::row::RowMaker;
+pub use output::row::{RowMaker, put_usual_pairs_last};
 pub use output::table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;

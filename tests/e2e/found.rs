@@ -115,6 +115,11 @@ fn a_listed_request_shows_why_it_matched() {
     }
     assert_eq!(matched("errored")["message"][1], "errored");
     assert_eq!(matched("service:checkout-api"), Value::Null);
+
+    // A key `id` is no request id.
+    server.send_lines(&[json!({"msg": "Slow query", "id": 51803})]);
+    let counts = server.get("/api/v1/journeys/count", &[("q", "slow")]).expect(200);
+    assert_eq!(counts["without_id"], 1, "{counts}");
 }
 
 #[test]

@@ -40,6 +40,8 @@ pub struct JourneyCounts {
     pub requests: u64,
     /// Number of those that `only=background` lists.
     pub background: u64,
+    /// Number of the matching records that have no id, and so belong to no journey.
+    pub without_id: u64,
     /// Remarks on the query and on the result of its steps. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,

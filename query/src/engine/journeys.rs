@@ -120,7 +120,17 @@ impl QueryEngine {
     ) -> Result<JourneyCounts, QueryError> {
         self.answer("journeys", tenant, move |context| {
             let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
-            Ok(background::count(context, &Seeds { predicate, start, end }, served_by_spans)?)
+            let has_id =
+                Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into());
+            let lacks_id =
+                Predicate::And(vec![predicate.clone(), Predicate::Not(Box::new(has_id))]);
+            let (without_id, _) =
+                context.snapshot.count(&lacks_id, start, end, &context.cancelled())?;
+
+            // This reads the same shards, and reports those that fail.
+            let counts =
+                background::count(context, &Seeds { predicate, start, end }, served_by_spans)?;
+            Ok(JourneyCounts { without_id, ..counts })
         })
         .await
     }

@@ -116,7 +116,7 @@ pub(crate) fn count(
         JourneyKind::Request => requests += 1,
     })?;
     let completeness = completeness(&coverage);
-    Ok(JourneyCounts { requests, background, notes: Vec::new(), remarks: Vec::new(), completeness })
+    Ok(JourneyCounts { requests, background, completeness, ..JourneyCounts::default() })
 }
 
 #[cfg(test)]

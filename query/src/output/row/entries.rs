@@ -270,6 +270,11 @@ fn rank(entry: &Entry, message: &str) -> u8 {
     }
 }
 
+/// Whether a key has the status, the method, the path or the route of a request.
+pub(super) fn is_of_request(key: &str) -> bool {
+    [STATUS, METHOD, PATH, ROUTE].iter().any(|convention| convention.has(key))
+}
+
 /// Whether a text begins as a time of RFC 3339 does. The row has the time of its record already.
 fn is_time(text: &str) -> bool {
     matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, b'T', _, _, b':', ..])

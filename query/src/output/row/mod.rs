@@ -9,6 +9,7 @@ mod entries;
 #[cfg(test)]
 mod tests;
 mod text_search;
+mod variety;
 
 use needle_api::record::Record;
 use needle_api::{MarkedText, PairKind, Row, RowPair};
@@ -17,6 +18,7 @@ use needle_storage::model::{self, CommonFields, Log, SpanEvent, Value};
 use self::conditions::Condition;
 use self::entries::Entries;
 use self::text_search::marked_text;
+pub use self::variety::put_usual_pairs_last;
 use crate::language::Query;
 
 /// Makes the rows of the matches of a query. The default has no query, and marks nothing.

@@ -159,6 +159,18 @@ fn other_fields_have_the_order_of_their_line() {
 }
 
 #[test]
+fn rows_with_one_message_begin_with_the_fields_in_which_they_differ() {
+    let record = |at| {
+        let fields = format!(r#"{{"status":200,"type":"command","ns":"shop.{at}"}}"#);
+        RowMaker::default().record(log("Slow query", &fields))
+    };
+    let mut records = Vec::from_iter((0..5).map(record));
+    put_usual_pairs_last(&mut records);
+    let written = written(records[0].row.as_ref().unwrap());
+    assert_eq!(written, "Slow query status=200 ns=shop.0 type=command request_id=ID");
+}
+
+#[test]
 fn the_error_of_a_traceback_is_its_last_line() {
     let fields = r#"{"exc_info":"Traceback (most recent call last):\n  File \"a.py\", line 3\nOSError: full"}"#;
     let written = row("", &log("job failed", fields));

@@ -93,7 +93,8 @@ impl SearchAnswer {
             Some(rows) => rows.record(record),
             None => Record::from(record),
         };
-        let records = records.into_iter().map(convert).collect();
+        let mut records = Vec::from_iter(records.into_iter().map(convert));
+        query::put_usual_pairs_last(&mut records);
         SearchAnswer { records, next_cursor, notes, remarks, completeness }
     }
 }

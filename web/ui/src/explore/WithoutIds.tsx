@@ -6,6 +6,7 @@ import { Notice } from "../design/Notice";
 import { addCondition, withoutTable } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { counted } from "../text/counted";
+import { COUNTED_RECORDS_MAX, useCounts } from "./useCounts";
 import { useVolume } from "./useVolume";
 
 export function WithoutIds() {
@@ -15,12 +16,16 @@ export function WithoutIds() {
   // Every span has an id.
   const { value: volume, isSettled } = useVolume(query);
   const mayHaveLogs = volume === null || volume.spans < volume.total;
-  const records = useQuery({
+  // The count of requests has this number too, but is made only for a few records.
+  const { withoutId } = useCounts("journeys");
+  const hasMany = volume === null || volume.total > COUNTED_RECORDS_MAX;
+  const ownCount = useQuery({
     queryKey: ["without-ids", q, times, asOf],
     queryFn: ({ signal }) => count({ q, ...times }, signal),
-    enabled: isSettled && mayHaveLogs,
+    enabled: isSettled && mayHaveLogs && hasMany,
     retry: false,
   }).data?.count;
+  const records = withoutId ?? ownCount;
   if (!records) return null;
   return (
     <Notice tone="info" className="m-2">

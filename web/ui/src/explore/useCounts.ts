@@ -8,9 +8,12 @@ import { usePatterns } from "./usePatterns";
 import { useVolume } from "./useVolume";
 
 /** Counting requests stitches all of them. Beyond this, a number on a tab is not worth the work. */
-const COUNTED_RECORDS_MAX = 50_000;
+export const COUNTED_RECORDS_MAX = 50_000;
 
-export type Counts = Record<"journeys" | "background" | "records" | "patterns", number | undefined>;
+export type Counts = Record<
+  "journeys" | "background" | "withoutId" | "records" | "patterns",
+  number | undefined
+>;
 
 /**
  * A number is missing while it is counted, and where counting takes too long. Requests and patterns
@@ -31,6 +34,7 @@ export function useCounts(tab: string): Counts {
   return {
     journeys: journeys.data?.requests,
     background: journeys.data?.background,
+    withoutId: journeys.data?.without_id,
     records,
     patterns: patterns.isPlaceholderData ? undefined : patterns.data?.total,
   };
