@@ -133,7 +133,7 @@ fn errors_names_the_failed_access_lines_that_it_leaves_out() {
     listed["request_id"] = json!(format!("{REQUEST}0"));
     server.send_lines(&[line(200), line(503), line(504), listed]);
     let notes = stderr_of(&server.cli(&["errors"]));
-    assert!(notes.contains("2 failed requests have no error record"), "{notes}");
+    assert!(notes.contains("2 failed requests have no error in this list"), "{notes}");
     let offer = notes.split('`').nth(1).unwrap();
     assert_eq!(stdout_of(&server.cli(&["grep", "-c", offer])), "2\n");
 }

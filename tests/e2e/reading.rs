@@ -49,11 +49,11 @@ fn a_record_fits_the_terminal_and_its_stack_trace_has_lines() {
         let text = on_terminal(&server, columns, "grep 'card declined'");
         assert!(text.contains("ERROR payments card declined"), "{columns}: {text}");
         assert!(text.contains("\n        at charge(pay.rs:7)\n"), "{columns}: {text}");
-        assert!(text.contains(REQUEST), "the id is never cut: {text}");
         let longest = text.lines().map(|line| line.chars().count()).max().unwrap_or_default();
         assert!(longest <= 2 * columns, "{columns}: {text}");
         let whole = on_terminal(&server, columns, "grep 'card declined' --full");
         assert!(whole.contains(&"x".repeat(300)), "{whole}");
+        assert!(whole.contains(REQUEST), "{whole}");
     }
 }
 

@@ -29,8 +29,6 @@ use crate::response::{Order, Remark, RemarkKind, Scope, SuggestedSearch, Suggest
 use crate::search::error_records::IS_ERROR;
 
 const SECOND_NS: i64 = 1_000_000_000;
-/// The list of errors has a request already if any of its records is an error.
-const FAILED_WITHOUT_ERROR: &str = "is:failed -has:error | where -journey(has:error)";
 
 /// A query that finds records which that of the client does not find.
 struct Offer {
@@ -115,12 +113,20 @@ impl Selection {
     /// The failed requests that a list of errors leaves out, such as the access lines of a proxy
     /// with a status of 503.
     pub(super) fn failed_without_error(&self, budget: ProbeBudget) -> Option<SuggestedSearch> {
-        let failed = Query::parse(FAILED_WITHOUT_ERROR).ok()?.text_within(&self.query);
+        // The list has a request already if any of its records is a matching error.
+        let errors = Query::parse("has:error").ok()?;
+        let listed = match self.query.has_steps() {
+            true => errors.text().to_owned(),
+            false => errors.text_within(&self.query),
+        };
+        let unlisted = format!("is:failed -has:error | where -journey({listed})");
+        let failed = Query::parse(&unlisted).ok()?.text_within(&self.query);
+
         let found = self.probing(budget, |prober| prober.matches(&failed))?;
         let bound = if found.is_whole { "" } else { "at least " };
         let requests = if found.count == 1 { "request has" } else { "requests have" };
         let text = format!(
-            "{bound}{} failed {requests} no error record: search the records for `{failed}`",
+            "{bound}{} failed {requests} no error in this list: search the records for `{failed}`",
             found.count
         );
         let remark = Remark { kind: RemarkKind::Failed, text, query: Some(failed.clone()) };
