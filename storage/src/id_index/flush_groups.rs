@@ -76,9 +76,8 @@ impl FlushGroups {
     pub(super) fn members<'a>(
         &'a self,
         groups: &'a BTreeSet<u32>,
-    ) -> impl Iterator<Item = FlushId> + 'a {
-        let ranges = self.ranges.iter().filter(|range| groups.contains(&range.group));
-        ranges.flat_map(|range| (range.first..=range.last).map(FlushId))
+    ) -> impl Iterator<Item = FlushRange> + 'a {
+        self.ranges.iter().filter(|range| groups.contains(&range.group)).copied()
     }
 
     /// Merges the tables of several runs. `place` returns the shard of a flush id.
@@ -229,7 +228,7 @@ mod tests {
                     let new = regroup[group as usize];
                     let live = shards[flush_id.0 as usize].is_some();
                     prop_assert_eq!(joined.group_of(flush_id).is_some(), live);
-                    let found = new.is_some_and(|group| joined.members(&BTreeSet::from([group])).any(|member| member == flush_id));
+                    let found = new.is_some_and(|group| joined.members(&BTreeSet::from([group])).any(|it| (it.first..=it.last).contains(&flush_id.0)));
                     prop_assert_eq!(found, live);
                 }
             }

@@ -38,6 +38,7 @@ mod run;
 mod run_store;
 mod runs;
 mod tables;
+mod terms_by_shard;
 #[cfg(test)]
 pub(crate) mod tests;
 mod walk;
@@ -65,6 +66,7 @@ use run::Run;
 use run_store::{RunFiles, RunStore};
 pub(crate) use run_store::{run_file, run_of};
 use runs::{Runs, WholeRun};
+pub(crate) use terms_by_shard::TermsByShard;
 use write::{NewRun, RunWriter};
 
 /// The sizes of runs. Only tests have others than [`Limits::DEFAULT`].
@@ -123,7 +125,17 @@ pub(crate) struct LookupResult {
     pub(crate) reads: usize,
     /// Errors of unreadable runs. Their flush ids are not covered.
     pub(crate) unreadable: Vec<String>,
+    groups: Vec<FoundGroup>,
     searched: Arc<Runs>,
+}
+
+/// A group that has some keys of a lookup.
+#[derive(Debug)]
+struct FoundGroup {
+    flush_ids: Vec<FlushId>,
+    /// The high bits of the hashes.
+    keys: Vec<u64>,
+    key_bits: u32,
 }
 
 impl LookupResult {
@@ -284,8 +296,9 @@ impl IdIndex {
         for (run, (found, reads)) in runs.whole.iter().zip(self.find_in_each(&runs.whole, keys)) {
             hits.reads += reads;
             match found {
-                Ok(flush_ids) => {
-                    hits.flush_ids.extend(flush_ids);
+                Ok(groups) => {
+                    hits.flush_ids.extend(groups.iter().flat_map(|group| &group.flush_ids));
+                    hits.groups.extend(groups);
                     searched.push(run);
                 }
                 Err(error) => {
@@ -307,7 +320,7 @@ impl IdIndex {
         &self,
         runs: &[WholeRun],
         keys: &[IdHash],
-    ) -> Vec<(Result<BTreeSet<FlushId>, IdIndexError>, usize)> {
+    ) -> Vec<(Result<Vec<FoundGroup>, IdIndexError>, usize)> {
         let find = |run: &WholeRun| {
             let mut reads = 0;
             (run.find(keys, &mut reads), reads)

@@ -9,13 +9,13 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use super::IdIndexError;
 use super::block::{Block, BlockAddress, Entry};
 use super::flush_groups::{FlushGroups, FlushRange};
 use super::group_pages::{self, PAGE_BYTES};
 use super::header::{HEADER_BYTES, Header, HeaderError, VERSION};
 use super::run_store::{RunFiles, RunStore, damaged};
 use super::tables::Tables;
-use super::{FlushId, IdIndexError};
 
 /// A lookup reads so many blocks before and after the computed one.
 const GUESS_MARGIN_BLOCKS: u32 = 3;
@@ -108,10 +108,10 @@ impl Run {
         &self,
         groups: &BTreeSet<u32>,
         reads: &mut usize,
-    ) -> Result<BTreeSet<FlushId>, IdIndexError> {
+    ) -> Result<Vec<FlushRange>, IdIndexError> {
         // Most lookups find nothing here, and need not scan the flush ids.
         let Some((lowest, highest)) = groups.first().zip(groups.last()) else {
-            return Ok(BTreeSet::new());
+            return Ok(Vec::new());
         };
         if let Some(table) = &self.tables.groups {
             return Ok(table.members(groups).collect());
@@ -122,7 +122,7 @@ impl Run {
         *reads += 1;
         let mut ranges = self.read_pages(start..end)?;
         ranges.retain(|range| groups.contains(&range.group));
-        Ok(ranges.iter().flat_map(|range| range.first..=range.last).map(FlushId).collect())
+        Ok(ranges)
     }
 
     fn read_pages(&self, pages: Range<usize>) -> Result<Vec<FlushRange>, IdIndexError> {

@@ -4,13 +4,13 @@
 //! sources until all slices exist, and the slices from then on.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use super::block::Entry;
 use super::header::Header;
 use super::run::Run;
-use super::{FlushId, IdIndexError};
+use super::{FlushId, FoundGroup, IdIndexError};
 use crate::model::IdHash;
 use crate::shard::FlushIdSet;
 
@@ -146,14 +146,22 @@ impl WholeRun {
         })
     }
 
-    /// The flush ids that may have one of the ids.
+    /// The groups that may have one of the ids.
     pub(super) fn find(
         &self,
         hashes: &[IdHash],
         reads: &mut usize,
-    ) -> Result<BTreeSet<FlushId>, IdIndexError> {
-        let mut groups = BTreeSet::new();
-        self.find_entries(&self.keys_of(hashes), reads, &mut |it| _ = groups.insert(it.group))?;
-        self.lead().members(&groups, reads)
+    ) -> Result<Vec<FoundGroup>, IdIndexError> {
+        let key_bits = self.header().coding.key_bits;
+        let mut found = BTreeMap::<u32, FoundGroup>::new();
+        self.find_entries(&self.keys_of(hashes), reads, &mut |Entry { key, group }| {
+            let new = || FoundGroup { flush_ids: Vec::new(), keys: Vec::new(), key_bits };
+            found.entry(group).or_insert_with(new).keys.push(key);
+        })?;
+        for range in self.lead().members(&found.keys().copied().collect(), reads)? {
+            let group = found.get_mut(&range.group).expect("its members were requested");
+            group.flush_ids.extend((range.first..=range.last).map(FlushId));
+        }
+        Ok(found.into_values().collect())
     }
 }

@@ -104,7 +104,8 @@ impl Days {
             let mut found = BTreeSet::new();
             for run in &runs.whole {
                 let mut reads = 0;
-                found.extend(run.find(&[key], &mut reads).unwrap());
+                let groups = run.find(&[key], &mut reads).unwrap();
+                found.extend(groups.into_iter().flat_map(|group| group.flush_ids));
                 reads_max = reads_max.max(reads);
             }
             assert!(runs.covered.contains(flush_id) && found.contains(&FlushId(flush_id)));

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::id_index::keys_of;
+use crate::id_index::{TermsByShard, keys_of};
 use crate::memtable::Extent;
 use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
@@ -14,7 +14,7 @@ use crate::read::snapshot::column_scan::ColumnScan;
 use crate::read::snapshot::scan::batch::Selection;
 use crate::read::snapshot::scan::failures::note_shard;
 use crate::read::snapshot::scan::recording::Recording;
-use crate::read::snapshot::scan::segments::Segment;
+use crate::read::snapshot::scan::segments::{Candidates, Segment};
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::snapshot::scan::{self, RowNumbers, RowSink};
 use crate::read::snapshot::shared::batch_read::BatchRead;
@@ -50,10 +50,10 @@ impl IdScan<'_> {
     fn wants(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {
         !(self.except.contains(&time_min) && self.except.contains(&time_max))
     }
+}
 
-    fn prefers_index(&self, rows: u64) -> bool {
-        self.terms.len() as u64 * ROWS_PER_LOOKUP < rows
-    }
+fn prefers_index(terms: &[IdTerm], rows: u64) -> bool {
+    terms.len() as u64 * ROWS_PER_LOOKUP < rows
 }
 
 /// Passes on every row between two times, with its location.
@@ -138,9 +138,20 @@ impl Snapshot {
             let rows: Vec<u32> = rows.iter().copied().filter(|row| is_wanted(view, *row)).collect();
             pass(view, &rows, (RecordSource::Memory(number), numbers), visit);
         })?;
-        let mut searched = self.segments_for(look, &mut coverage)?;
+
+        // Each segment is searched only for the ids that the id index has found in it.
+        let candidates = self.candidates_for(look);
+        let has_wanted_times = |it: &Extent| look.wants(it.time_min, it.time_max);
+        let mut searched = self.segments(&candidates, has_wanted_times, &mut coverage)?;
         searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
-        let find = |_: usize, reader: &ShardReader| self.candidates_for(look, reader);
+        let by_shard = candidates.hits.as_ref().map(|hits| TermsByShard::new(look.terms, hits));
+        let find = |_: usize, reader: &ShardReader| {
+            let own = by_shard.as_ref().map(|terms| terms.of(&reader.meta));
+            self.rows_for(
+                &IdScan { terms: own.as_deref().unwrap_or(look.terms), ..look.clone() },
+                reader,
+            )
+        };
         self.read_segments(&searched, cancelled, &mut coverage, &find, &mut |job, rows| {
             let Segment { source, meta } = &searched[job];
             scan::guarded(&self.cache, meta, &mut |reader| {
@@ -158,30 +169,22 @@ impl Snapshot {
         Ok(coverage)
     }
 
-    fn segments_for(
-        &self,
-        look: &IdScan<'_>,
-        coverage: &mut Coverage,
-    ) -> Result<Vec<Segment>, ReadError> {
+    fn candidates_for(&self, look: &IdScan<'_>) -> Candidates {
         let is_wanted = |it: &Extent| look.wants(it.time_min, it.time_max);
         let mut rows = 0;
         let has_many_rows = self.shards.select(is_wanted).any(|(_, shard)| {
             rows += shard.rows + ROWS_PER_OPEN;
-            look.prefers_index(rows)
+            prefers_index(look.terms, rows)
         });
         let keys = has_many_rows.then(|| keys_of(look.terms));
-        self.segments(&self.candidates(keys.as_deref()), is_wanted, coverage)
+        self.candidates(keys.as_deref())
     }
 
-    fn candidates_for(
-        &self,
-        look: &IdScan<'_>,
-        shard: &ShardReader,
-    ) -> Result<RowRanges, ShardError> {
+    fn rows_for(&self, look: &IdScan<'_>, shard: &ShardReader) -> Result<RowRanges, ShardError> {
         let mut rows = RowRanges::default();
         let pages = shard.pages().iter().filter(|page| look.wants(page.time_min, page.time_max));
         pages.for_each(|page| rows.push(page.rows.clone()));
-        if look.prefers_index(rows.len()) {
+        if prefers_index(look.terms, rows.len()) {
             rows = rows.and(&shard.rows_that_may_have(look.terms));
         }
         self.hidden.visible_in_shard(shard, rows)
