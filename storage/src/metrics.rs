@@ -86,6 +86,8 @@ metrics! {
         pub(crate) disk_limit_held: Gauge = "needle_storage_disk_limit_held",
         /// Oldest records deleted to stay below disk_limit.
         pub(crate) records_over_limit: Counter = "needle_storage_records_over_limit",
+        /// Results of segments that queries took from the cache.
+        pub(crate) partial_results_reused: Counter = "needle_storage_partial_results_reused",
         /// Lookups in the id index.
         pub(crate) id_index_lookups: Counter = "needle_directory_lookups",
         /// Blocks read from the id index.

@@ -46,7 +46,7 @@ pub struct StoreSettings {
     /// Shards kept open for reading.
     pub open_shards_max: usize,
     /// Memory in bytes for the cache of blocks and pages of shards. Their summaries and directories
-    /// may take as much again.
+    /// may take as much again, and so may the partial results of queries.
     pub block_cache_bytes_max: usize,
     /// Memory in bytes for the cache of log templates (`| patterns`) of shards: two bytes a record,
     /// and the templates.

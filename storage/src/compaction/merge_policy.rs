@@ -115,13 +115,13 @@ fn tier(shard: &ShardMeta) -> u32 {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::model::{RecordId, Signal, Tenant, UnixNanos};
     use crate::settings::MERGE_INPUT_BYTES_MAX;
     use crate::shard::FlushIdSet;
 
-    pub(in crate::compaction) fn shard(rows: u64) -> ShardMeta {
+    pub(crate) fn shard(rows: u64) -> ShardMeta {
         ShardMeta {
             id: String::new(),
             tenant: Tenant::default(),

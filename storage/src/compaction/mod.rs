@@ -5,7 +5,7 @@ mod claim;
 mod compound_policy;
 mod concatenate;
 mod flush;
-mod merge_policy;
+pub(crate) mod merge_policy;
 mod purge_filter;
 mod rewrite;
 mod trusted_clock;

@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use lru::LruCache;
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
 
 use super::derived_cache::{DerivedCache, remove_file};
+use super::partial_cache::PartialCache;
 use super::templates::RowTemplates;
-use crate::model::UnixNanos;
 use crate::model::field_stats::FieldCounts;
 use crate::settings::StoreSettings;
 use crate::shard::{
@@ -24,10 +25,7 @@ pub(crate) struct ShardCache {
     read: Arc<ReadCache>,
     /// The log templates of shards that a query read completely.
     pub(crate) templates: DerivedCache<RowTemplates>,
-    /// The fields of the records that readers with a filter see.
-    pub(crate) visible_fields: DerivedCache<FieldCounts>,
-    /// The first and the last time of those records.
-    pub(crate) visible_times: DerivedCache<(UnixNanos, UnixNanos)>,
+    pub(crate) partials: Arc<PartialCache>,
     unpacked_fields: DerivedCache<FieldCounts>,
     summaries: DerivedCache<ShardSummary>,
     directories: DerivedCache<Directory>,
@@ -37,8 +35,12 @@ pub(crate) struct ShardCache {
 }
 
 impl ShardCache {
-    /// A cache within the limits of the settings.
-    pub(crate) fn new(objects: Arc<dyn ObjectStore>, settings: &StoreSettings) -> ShardCache {
+    /// A cache within the limits of the settings. It counts the partial results that queries reuse.
+    pub(crate) fn new(
+        objects: Arc<dyn ObjectStore>,
+        settings: &StoreSettings,
+        partial_hits: Counter,
+    ) -> ShardCache {
         let open_max = NonZeroUsize::new(settings.open_shards_max);
         let open_max = open_max.expect("settings are checked: at least one");
         ShardCache {
@@ -46,11 +48,7 @@ impl ShardCache {
             open: Mutex::new(LruCache::new(open_max)),
             read: Arc::new(ReadCache::new(settings.block_cache_bytes_max)),
             templates: DerivedCache::new(settings.template_cache_bytes_max, RowTemplates::bytes),
-            visible_fields: DerivedCache::new(
-                settings.block_cache_bytes_max / 2,
-                FieldCounts::memory_bytes,
-            ),
-            visible_times: DerivedCache::new(settings.block_cache_bytes_max, size_of_val),
+            partials: Arc::new(PartialCache::new(settings.block_cache_bytes_max, partial_hits)),
             unpacked_fields: DerivedCache::new(
                 settings.block_cache_bytes_max / 2,
                 FieldCounts::memory_bytes,
@@ -78,6 +76,7 @@ impl ShardCache {
         remove_file(&mut self.open.lock(), path);
         self.directories.forget(path);
         self.templates.forget(path);
+        self.partials.forget(path);
         self.summaries.forget(path);
         self.unpacked_fields.forget(path);
     }

@@ -84,11 +84,6 @@ impl CacheKey {
         CacheKey { file, offset: 0 }
     }
 
-    /// The key of one of several values of the same segment.
-    pub(crate) fn with(self, variant: &str) -> CacheKey {
-        CacheKey { offset: XxHash3_64::oneshot_with_seed(self.offset, variant.as_bytes()), ..self }
-    }
-
     pub(crate) fn is_in_file_of(&self, other: &CacheKey) -> bool {
         self.file == other.file
     }

@@ -468,8 +468,12 @@ impl StoreInner {
             memory_freed: Notify::new(),
             dedup_window: opened.window,
             poisoned: OnceLock::new(),
+            cache: Arc::new(ShardCache::new(
+                opened.shard_writer.objects.clone(),
+                settings,
+                metrics.partial_results_reused.clone(),
+            )),
             metrics,
-            cache: Arc::new(ShardCache::new(opened.shard_writer.objects.clone(), settings)),
             shard_writer: opened.shard_writer,
             flushing: Mutex::new(()),
             replay: Mutex::new(opened.replay.filter(|replay| replay.bytes() > 0)),

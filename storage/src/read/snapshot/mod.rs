@@ -4,8 +4,10 @@ mod column_scan;
 mod counts;
 mod progress;
 mod records;
+mod reuse;
 mod rollups;
 mod scan;
+mod scan_by_segment;
 mod shared;
 mod sweep;
 #[cfg(test)]
@@ -52,16 +54,18 @@ pub use records::by_sequence::{MatchesByPredicate, RecordsSince};
 pub use records::derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
 pub use records::places::{IdScan, PlacedRowVisitor};
 use records::top_k::{PendingHit, TopK};
+pub use reuse::PartialResult;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
+use scan::ScanOrder;
 use scan::batch::{Batch, Selection};
-use scan::hidden::HiddenRows;
-use scan::{Scan, ScanOrder};
-use shared::Sharing;
+use scan::hidden::{HiddenRows, PREVIEW_NUMBER};
+pub use scan_by_segment::{ScanBySegment, UnreadPart, UnreadParts};
 use shared::batch_read::BatchRead;
 pub use shared::parts::SnapshotPart;
 pub(crate) use shared::parts::first_in_rank;
 pub(crate) use shared::peers::ScanPeers;
+use shared::{SharedScan as _, Sharing};
 
 /// The parameters of a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -119,6 +123,8 @@ pub struct Snapshot {
     cache: Arc<ShardCache>,
     id_index: Arc<MeteredIdIndex>,
     hidden: HiddenRows,
+    /// The [epoch](crate::Store::deletion_epoch) at which it was taken.
+    deletion_epoch: u64,
     /// Data that could not be read at the start.
     damaged: Vec<String>,
     /// That data, and records that are still to be replayed.
@@ -203,6 +209,7 @@ impl Snapshot {
             cache,
             id_index,
             hidden: HiddenRows { tombstones: state.tombstones_of(tenant), filter: None },
+            deletion_epoch: state.deletion_epoch,
             damaged: state.damaged_of(tenant),
             unreadable: state.unreadable_of(tenant),
             is_outdated: state.outdated.is_some(),
@@ -241,7 +248,7 @@ impl Snapshot {
         before: RecordId,
     ) -> Snapshot {
         let tombstone =
-            |target| Tombstone { number: u64::MAX, tenant: tenant.clone(), target, before };
+            |target| Tombstone { number: PREVIEW_NUMBER, tenant: tenant.clone(), target, before };
         let all = self.hidden.tombstones.iter().cloned().chain(targets.into_iter().map(tombstone));
         let tombstones = Arc::new(Tombstones::new(all.collect()));
         Snapshot { hidden: HiddenRows { tombstones, ..self.hidden.clone() }, ..self.clone() }
@@ -319,7 +326,7 @@ impl Snapshot {
         // The earlier the result is full, the fewer sources are read.
         let order = if search.ascending { ScanOrder::Oldest } else { ScanOrder::Newest };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS);
-        let scan = Scan::new(&search.predicate, columns, &self.hidden, order);
+        let scan = self.scan_of(&search.predicate, columns, order);
         let sharing = Sharing::new(search, TopK::add_remote);
         let target = (&mut nearest, Some(&sharing));
         self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
@@ -421,9 +428,12 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<HistogramCounts, ReadError> {
         let mut bars = HistogramCollector::new(histogram);
+        let question = bars.question();
         let sharing = Sharing::new(histogram, HistogramCollector::add_remote);
         let target = (&mut bars, histogram.is_shared().then_some(&sharing));
-        let coverage = self.sweep(&histogram.predicate, histogram.columns(), cancelled, target)?;
+        let rows = (&histogram.predicate, histogram.range());
+        let coverage =
+            self.sweep_reusing(question.as_ref(), rows, histogram.columns(), cancelled, target)?;
         Ok(bars.finish(coverage))
     }
 
@@ -444,7 +454,12 @@ impl Snapshot {
             Fields { range: TimeRange(start, end), counts: FieldCounts::default(), of_parts: true };
         let scan = FieldScan { predicate: predicate.clone(), start, end };
         let sharing = Sharing::new(&scan, |sink: &mut Fields, it, _| sink.counts.add_all(it));
-        let coverage = self.sweep(predicate, columns, cancelled, (&mut sink, Some(&sharing)))?;
+        // Footers have the counts of all records.
+        let is_counted = matches!(predicate, Predicate::All) && self.hidden.is_empty();
+        let question = (!is_counted).then_some(&FieldScan::NAME);
+        let rows = (predicate, sink.range);
+        let target = (&mut sink, Some(&sharing));
+        let coverage = self.sweep_reusing(question, rows, columns, cancelled, target)?;
         Ok((sink.counts, coverage))
     }
 

@@ -28,25 +28,30 @@ impl ScanProgress {
 }
 
 /// What one scan contributes to the progress. When it is dropped, it has no unread rows.
-pub(super) struct RunningScan<'a> {
-    all: Option<&'a ScanProgress>,
+pub(super) struct RunningScan {
+    all: Option<Arc<ScanProgress>>,
     unread: Cell<u64>,
 }
 
-impl RunningScan<'_> {
+impl RunningScan {
     pub(super) fn set_unread(&self, rows: u64) {
         // The addition wraps, so it also subtracts.
         let change = rows.wrapping_sub(self.unread.replace(rows));
-        self.all.inspect(|all| _ = all.unread.fetch_add(change, Ordering::Relaxed));
+        self.all.as_ref().inspect(|all| _ = all.unread.fetch_add(change, Ordering::Relaxed));
     }
 
     pub(super) fn add_read(&self, rows: u64) {
-        self.all.inspect(|all| _ = all.read.fetch_add(rows, Ordering::Relaxed));
+        self.all.as_ref().inspect(|all| _ = all.read.fetch_add(rows, Ordering::Relaxed));
+        self.hand_over(rows);
+    }
+
+    /// Notes that it no longer has to read some rows.
+    pub(super) fn hand_over(&self, rows: u64) {
         self.set_unread(self.unread.get().saturating_sub(rows));
     }
 }
 
-impl Drop for RunningScan<'_> {
+impl Drop for RunningScan {
     fn drop(&mut self) {
         self.set_unread(0);
     }
@@ -58,8 +63,8 @@ impl Snapshot {
         Snapshot { progress: Some(progress.clone()), ..self.clone() }
     }
 
-    pub(super) fn running_scan(&self) -> RunningScan<'_> {
-        RunningScan { all: self.progress.as_deref(), unread: Cell::new(0) }
+    pub(super) fn running_scan(&self) -> RunningScan {
+        RunningScan { all: self.progress.clone(), unread: Cell::new(0) }
     }
 
     /// The time from which on the shards have about a share, from 0 to 1, of their records between

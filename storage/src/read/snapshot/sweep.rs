@@ -151,7 +151,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         target: Target<'_, T>,
     ) -> Result<Coverage, ReadError> {
-        let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
+        let scan = self.scan_of(predicate, columns, ScanOrder::Whole);
         let mut coverage = self.coverage_of_parts();
         self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
         Ok(coverage)
@@ -205,15 +205,27 @@ impl Snapshot {
         coverage: &mut Coverage,
     ) -> Result<(), ReadError> {
         if sharing.is_none() {
-            let mut in_log: Vec<Source> = self.memory_sources().collect();
-            in_log.retain(|source| self.is_asked_for(source) && sources.is_in_share(source));
-            self.scan_in_log(scan, &in_log, cancelled, total, coverage)?;
+            self.scan_batches_of_others(scan, sources, cancelled, total, coverage)?;
         }
         let reads: (&Read<'_, T>, &Read<'_, T::Part>) = (
             &|source, total, cancelled| self.scan_source(scan, source, total, cancelled),
             &|source, part, cancelled| self.scan_source(scan, source, part, cancelled),
         );
         self.read_sources(sources, reads, cancelled, (total, sharing), coverage)
+    }
+
+    /// Passes the matching rows that other nodes hold to the sink of a scan that is not shared.
+    pub(super) fn scan_batches_of_others(
+        &self,
+        scan: &Scan<'_>,
+        sources: &Sources<'_>,
+        cancelled: &dyn Fn() -> bool,
+        sink: &mut dyn RowSink,
+        coverage: &mut Coverage,
+    ) -> Result<(), ReadError> {
+        let mut in_log: Vec<Source> = self.memory_sources().collect();
+        in_log.retain(|source| self.is_asked_for(source) && sources.is_in_share(source));
+        self.scan_in_log(scan, &in_log, cancelled, sink, coverage)
     }
 
     /// Whether a scan that is not shared asks another node for the rows of a source.
@@ -243,7 +255,7 @@ impl Snapshot {
         })
     }
 
-    fn scan_source(
+    pub(super) fn scan_source(
         &self,
         scan: &Scan<'_>,
         source: &Source,

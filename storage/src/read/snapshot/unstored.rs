@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::executor::block_on;
 use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt as _};
+use prometheus_client::metrics::counter::Counter;
 
 use super::Snapshot;
 use super::scan::batch::Batch;
@@ -25,9 +26,10 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         batches: Vec::new(),
         shards: Arc::default(),
         next_record: RecordId(0),
-        cache: Arc::new(ShardCache::new(objects, &StoreSettings::default())),
+        cache: Arc::new(ShardCache::new(objects, &StoreSettings::default(), Counter::default())),
         id_index: Arc::new(id_index.expect("an empty folder in memory can be listed")),
         hidden: Default::default(),
+        deletion_epoch: 0,
         damaged: Vec::new(),
         unreadable: Vec::new(),
         is_outdated: false,
@@ -74,7 +76,7 @@ impl Snapshot {
         Snapshot {
             shards,
             next_record: RecordId(u64::MAX),
-            cache: Arc::new(ShardCache::new(objects, &settings)),
+            cache: Arc::new(ShardCache::new(objects, &settings, Counter::default())),
             is_on_one_thread: true,
             ..EMPTY.clone()
         }

@@ -24,7 +24,8 @@ use super::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, VALUES_MAX,
     ValueCounts, text_value,
 };
-use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::reuse::{Reusing, WholeSegment, is_lookup};
+use crate::read::snapshot::scan::{RowNumbers, RowSink, ScanError};
 use crate::read::snapshot::shared::{PartSources, SharedScan, Sharing};
 use crate::read::snapshot::sweep::Total;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
@@ -83,7 +84,12 @@ impl Snapshot {
         let columns = columns.with(&field_columns()).without(&unread);
         let mut sink = ComparisonCollector::new(comparison, needs_time);
         let sharing = Sharing::new(comparison, ComparisonCollector::add_remote);
-        let coverage = self.sweep(&either, columns, cancelled, (&mut sink, Some(&sharing)))?;
+        let question = (RecordSets::NAME, &comparison.selected, &comparison.baseline);
+        let is_lookup = comparison.selected.has_test(is_lookup);
+        let question = Some(&question).filter(|_| !is_lookup);
+        let rows = (&either, sink.range());
+        let target = (&mut sink, Some(&sharing));
+        let coverage = self.sweep_reusing(question, rows, columns, cancelled, target)?;
         Ok(FieldComparison { coverage, ..sink.finish() })
     }
 }
@@ -427,6 +433,15 @@ impl<'c> Total for ComparisonCollector<'c> {
 
     fn merge(&mut self, part: Self::Part) {
         self.add_part(part);
+    }
+}
+
+impl Reusing for ComparisonCollector<'_> {
+    fn add_segment(&mut self, segment: &WholeSegment<'_>) -> Result<bool, ScanError> {
+        // A part of this scan would lack the values of fields that other segments have too many of.
+        let part = || ComparisonCollector::new(self.comparison, self.needs_time);
+        let compared = segment.result((), part, ComparisonCollector::finish)?;
+        Ok(compared.map(|compared| self.counts.add_counts(&compared)).is_some())
     }
 }
 

@@ -9,7 +9,8 @@ use crate::read::shard_cache::ShardCache;
 use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::shard::{ShardMeta, ShardReader};
 
-use crate::read::snapshot::scan::{RowNumbers, RowSink};
+use crate::read::snapshot::reuse::{Reusing, WholeSegment};
+use crate::read::snapshot::scan::{RowNumbers, RowSink, ScanError};
 use crate::read::snapshot::shared::SharedScan;
 use crate::read::snapshot::sweep::{CountFields, Total};
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
@@ -52,6 +53,13 @@ impl Total for Fields {
 
     fn merge(&mut self, part: Self::Part) {
         self.counts.add_all(part.counts);
+    }
+}
+
+impl Reusing for Fields {
+    fn add_segment(&mut self, segment: &WholeSegment<'_>) -> Result<bool, ScanError> {
+        let counts = segment.result((), || self.empty_part(), |part| part.counts)?;
+        Ok(counts.map(|counts| self.counts.add_all(FieldCounts::clone(&counts))).is_some())
     }
 }
 

@@ -15,7 +15,8 @@ use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::read::table;
 use crate::shard::{SUMMARY_COLUMNS, ShardSummary};
 
-use crate::read::snapshot::scan::{RowNumbers, RowSink, SummarySource};
+use crate::read::snapshot::reuse::{Reusing, WholeSegment};
+use crate::read::snapshot::scan::{RowNumbers, RowSink, ScanError, SummarySource};
 use crate::read::snapshot::shared::{PartSources, SharedScan};
 use crate::read::snapshot::sweep::Total;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
@@ -58,7 +59,7 @@ impl Measure {
 
 /// Consecutive time buckets of equal width. Earlier records count in the first, later ones in the
 /// last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TimeBuckets {
     /// The start of the first bucket.
     pub first: UnixNanos,
@@ -138,6 +139,20 @@ impl TimeBuckets {
         let at = time.0.saturating_sub(self.first.0) / self.width_ns;
         usize::try_from(at).unwrap_or(usize::MAX).min(self.count - 1)
     }
+
+    /// The buckets from that of one time to that of another. A single one is the same for any
+    /// width.
+    fn between(&self, time_min: UnixNanos, time_max: UnixNanos) -> TimeBuckets {
+        let skipped = self.of(time_min);
+        match self.of(time_max) - skipped {
+            0 => TimeBuckets::ONE,
+            further => TimeBuckets {
+                first: UnixNanos(self.first.0 + skipped as u64 * self.width_ns),
+                width_ns: self.width_ns,
+                count: further + 1,
+            },
+        }
+    }
 }
 
 impl Group {
@@ -159,11 +174,15 @@ impl Histogram {
         !matches!(self.measure, Some(Measure::Distinct(_)))
     }
 
+    fn has_integers(&self) -> bool {
+        matches!(self.measure, Some(Measure::Integers(_)))
+    }
+
     fn facets(&self) -> Vec<Facet> {
         self.by.clone().into_iter().chain(self.measure.as_ref().map(Measure::facet)).collect()
     }
 
-    fn range(&self) -> TimeRange {
+    pub(crate) fn range(&self) -> TimeRange {
         TimeRange(self.start, self.end)
     }
 }
@@ -172,6 +191,8 @@ impl Histogram {
 #[derive(Clone)]
 pub(crate) struct HistogramCollector<'h> {
     histogram: &'h Histogram,
+    /// Those of the histogram, or of one segment.
+    buckets: TimeBuckets,
     groups: Groups,
     /// Whether the groups of a summary have all columns that the predicate needs.
     fits_summary: bool,
@@ -256,14 +277,17 @@ impl Groups {
         [(WITHOUT, None)].into_iter().chain(named)
     }
 
-    /// Adds other groups. Their order decides who is above the limit.
-    fn add_all(&mut self, other: &Groups) {
-        let (mut numbers, buckets) =
-            (vec![BEYOND; other.counts.len() / self.buckets], self.buckets);
+    /// Adds other groups, whose buckets begin at one of these. Their order decides who is above the
+    /// limit.
+    fn add_all(&mut self, other: &Groups, first_bucket: usize) {
+        let mut numbers = vec![BEYOND; other.counts.len() / other.buckets];
         for (number, value) in other.values() {
-            numbers[number as usize] = self.add(value, other.cells(number));
+            numbers[number as usize] = self.add(value, other.cells(number), first_bucket);
         }
-        let cell_of = |cell: usize| numbers[cell / buckets] as usize * buckets + cell % buckets;
+        let buckets = self.buckets;
+        let cell_of = |cell: usize| {
+            numbers[cell / other.buckets] as usize * buckets + first_bucket + cell % other.buckets
+        };
         self.distinct.add_all(&other.distinct, cell_of);
     }
 
@@ -271,10 +295,15 @@ impl Groups {
         self.distinct.bytes() > GROUPS_BYTES_MAX
     }
 
-    /// Returns the number of the group.
-    fn add(&mut self, value: Option<&str>, (counts, integers): (&[u64], &[IntegerStats])) -> u32 {
+    /// Adds the cells of a group from a bucket on. Returns the number of the group.
+    fn add(
+        &mut self,
+        value: Option<&str>,
+        (counts, integers): (&[u64], &[IntegerStats]),
+        first_bucket: usize,
+    ) -> u32 {
         let number = value.map_or(WITHOUT, |it| self.number(it));
-        let cells = self.cell(number, 0)..self.cell(number + 1, 0);
+        let cells = self.cell(number, first_bucket)..self.cell(number + 1, 0);
         self.counts[cells.clone()].iter_mut().zip(counts).for_each(|(sum, it)| *sum += it);
         let own = self.integers.get_mut(cells).unwrap_or_default();
         own.iter_mut().zip(integers).for_each(|(sum, it)| sum.add_all(it));
@@ -285,22 +314,38 @@ impl Groups {
 impl<'h> HistogramCollector<'h> {
     pub(crate) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
         let fits_summary = RequiredColumns::of(&histogram.predicate).are_among(&SUMMARY_COLUMNS);
-        let has_integers = matches!(histogram.measure, Some(Measure::Integers(_)));
         let is_time =
             |it: &Facet| matches!(it, Facet::First(all) if all.iter().any(Field::is_time));
         HistogramCollector {
             histogram,
-            groups: Groups::new(histogram.buckets.count, has_integers),
+            buckets: histogram.buckets,
+            groups: Groups::new(histogram.buckets.count, histogram.has_integers()),
             fits_summary,
             needs_time: histogram.facets().iter().any(is_time),
         }
     }
 
+    /// The same without rows, in other buckets.
+    fn empty_in(&self, buckets: TimeBuckets) -> HistogramCollector<'h> {
+        let groups = Groups::new(buckets.count, self.histogram.has_integers());
+        HistogramCollector { buckets, groups, ..*self }
+    }
+
+    /// What the result of a segment depends on, besides the predicate and the buckets. None if
+    /// summaries have the results.
+    pub(crate) fn question(&self) -> Option<impl Serialize + use<'h>> {
+        let Histogram { by, measure, .. } = self.histogram;
+        let of_groups = by.iter().fold(RequiredColumns::default(), RequiredColumns::with_facet);
+        let is_summarized =
+            self.fits_summary && measure.is_none() && of_groups.are_among(&SUMMARY_COLUMNS);
+        (!is_summarized).then_some((Histogram::NAME, by, measure))
+    }
+
     /// Adds the groups of another node.
     pub(crate) fn add_remote(&mut self, groups: Vec<Group>, _: &PartSources) {
-        groups
-            .iter()
-            .for_each(|it| _ = self.groups.add(it.value.as_deref(), (&it.counts, &it.integers)));
+        for Group { value, counts, integers, .. } in &groups {
+            self.groups.add(value.as_deref(), (counts, integers), 0);
+        }
     }
 
     pub(crate) fn finish(self, coverage: Coverage) -> HistogramCounts {
@@ -397,10 +442,9 @@ impl<'h> HistogramCollector<'h> {
 
     /// The bucket that contains all times between two, if there is one.
     fn bucket_of_all(&self, time_min: UnixNanos, time_max: UnixNanos) -> Option<usize> {
-        let bucket = self.histogram.buckets.of(time_min);
-        (self.histogram.range().contains(time_min, time_max)
-            && bucket == self.histogram.buckets.of(time_max))
-        .then_some(bucket)
+        let bucket = self.buckets.of(time_min);
+        (self.histogram.range().contains(time_min, time_max) && bucket == self.buckets.of(time_max))
+            .then_some(bucket)
     }
 }
 
@@ -412,17 +456,29 @@ impl<'h> Total for HistogramCollector<'h> {
     }
 
     fn empty_part(&self) -> Self::Part {
-        HistogramCollector::new(self.histogram)
+        self.empty_in(self.buckets)
     }
 
     fn bytes_of(part: &Self::Part) -> Option<usize> {
         let has_all = part.groups.cells(BEYOND).0.iter().all(|count| *count == 0);
+        let (counts, integers) = part.groups.cells(WITHOUT);
+        let unnamed_bytes = 2 * (size_of_val(counts) + size_of_val(integers));
         (has_all && !part.groups.has_too_many_values())
-            .then(|| part.groups.bytes + part.groups.distinct.bytes())
+            .then(|| unnamed_bytes + part.groups.bytes + part.groups.distinct.bytes())
     }
 
     fn merge(&mut self, part: Self::Part) {
-        self.groups.add_all(&part.groups);
+        self.groups.add_all(&part.groups, 0);
+    }
+}
+
+impl Reusing for HistogramCollector<'_> {
+    fn add_segment(&mut self, segment: &WholeSegment<'_>) -> Result<bool, ScanError> {
+        // The buckets of a segment stay the same while the time range moves.
+        let own = self.buckets.between(segment.meta.time_min, segment.meta.time_max);
+        let first_bucket = self.buckets.of(segment.meta.time_min);
+        let groups = segment.result(own, || self.empty_in(own), |part| part.groups)?;
+        Ok(groups.map(|groups| self.groups.add_all(&groups, first_bucket)).is_some())
     }
 }
 
@@ -466,7 +522,7 @@ impl RowSink for HistogramCollector<'_> {
         time_min: UnixNanos,
         _time_max: UnixNanos,
     ) {
-        let bucket = self.histogram.buckets.of(time_min);
+        let bucket = self.buckets.of(time_min);
         let mut values = FacetValues::of(self.histogram.by.as_ref(), view);
         let measured = self.histogram.measure.as_ref().map(Measure::facet);
         if !FacetValues::of(measured.as_ref(), view).is_absent() || values.as_texts().is_some() {
@@ -482,7 +538,7 @@ impl RowSink for HistogramCollector<'_> {
     }
 
     fn take(&mut self, view: &RecordsView<'_>, rows: &[u32], _numbers: RowNumbers<'_>) {
-        let buckets = self.histogram.buckets;
+        let buckets = self.buckets;
         let rows = self.histogram.range().select(view, rows);
         self.add_rows(view, &rows, |row| buckets.of(view.time(row as usize)));
     }

@@ -10,10 +10,12 @@ use crate::memtable::ShardList;
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
 use crate::model::{UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
+use crate::read::snapshot::reuse::{Reusing as _, WholeSegment};
 use crate::read::snapshot::scan::hidden::HiddenRows;
+use crate::read::snapshot::scan::segments::Segment;
 use crate::read::snapshot::scan::source::Source;
 use crate::read::snapshot::scan::time_range::TimeRange;
-use crate::read::snapshot::scan::{self, Scan, ScanError, ScanOrder};
+use crate::read::snapshot::scan::{self, RowSink, Scan, ScanError, ScanOrder};
 use crate::read::snapshot::shared::{SharedScan, Sharing};
 use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 
@@ -25,12 +27,12 @@ impl Snapshot {
         &self,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
-        if let Some(variant) = self.hidden.cache_variant() {
-            return self.read_known_fields(Some(&variant), cancelled);
+        if self.filter().is_some() {
+            return self.read_known_fields(cancelled);
         }
         let (mut all, mut coverage) = (FieldCounts::default(), self.coverage_of_parts());
         let mut add = |part: &Snapshot| {
-            part.read_known_fields(None, cancelled).map(|(counts, own)| {
+            part.read_known_fields(cancelled).map(|(counts, own)| {
                 let is_whole = own.failures.is_empty() && own.covered.is_none();
                 coverage.include(own);
                 (counts, is_whole)
@@ -84,13 +86,13 @@ impl Snapshot {
         Snapshot { shards: Arc::new(ShardList::new(newest)), ..self.clone() }
     }
 
-    /// Reads the fields of all sources. A reader with a filter has a `variant` of the cache.
+    /// Reads the fields of all sources.
     fn read_known_fields(
         &self,
-        variant: Option<&str>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
-        let of_parts = variant.is_some();
+        let of_parts = self.filter().is_some();
+        let question = of_parts.then(|| self.question_of_metadata(KnownFields::NAME)).flatten();
         let empty = Fields { range: TimeRange(None, None), counts: Default::default(), of_parts };
         let mut sink = empty.clone();
         let mut coverage = self.coverage_of_parts();
@@ -99,30 +101,22 @@ impl Snapshot {
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let all = Predicate::All;
         let scan = Scan::new(&all, columns, &self.hidden, ScanOrder::Whole);
-        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match (
-            source, variant,
-        ) {
-            (Source::Memory(_, batch), None) => self.load(batch).map(|batch| {
+        let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
+            Source::Memory(_, batch) if !of_parts => self.load(batch).map(|batch| {
                 batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
             }),
-            (Source::Memory(_, batch), Some(_)) => self.load(batch)?.map_or(Ok(()), |batch| {
+            Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {
                 scan::live(&batch, &self.hidden, &all, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
-            (Source::Segment(segment), None) => {
-                scan.shard(&self.cache, &segment.meta, sink, cancelled)
-            }
-            (Source::Segment(segment), Some(variant)) => {
-                let key = segment.meta.cache_key().with(variant);
-                let mut own = empty.clone();
-                if let Some(known) = self.cache.visible_fields.get(key).flatten() {
-                    own.counts = FieldCounts::clone(&known);
-                } else {
-                    scan.shard(&self.cache, &segment.meta, &mut own, cancelled)?;
-                    self.cache.visible_fields.put(key, Some(Arc::new(own.counts.clone())));
+            Source::Segment(Segment { meta, .. }) => {
+                let read = |sink: &mut dyn RowSink| scan.shard(&self.cache, meta, sink, cancelled);
+                if let Some(question) = &question
+                    && sink.add_segment(&WholeSegment { meta, question, read: &read })?
+                {
+                    return Ok(());
                 }
-                sink.counts.add_all(own.counts);
-                Ok(())
+                read(sink)
             }
         };
         let sharing =

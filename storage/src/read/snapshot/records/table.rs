@@ -10,7 +10,7 @@ use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::RequiredColumns;
 use crate::read::snapshot::scan::recording::Recording;
 use crate::read::snapshot::scan::time_range::TimeRange;
-use crate::read::snapshot::scan::{RowNumbers, RowSink, Scan, ScanOrder};
+use crate::read::snapshot::scan::{RowNumbers, RowSink, ScanOrder};
 use crate::read::snapshot::sweep::ReplayedSink;
 use crate::read::snapshot::sweep::Sources;
 use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
@@ -41,7 +41,7 @@ impl Snapshot {
         // One partition reports the shards, and data that was unreadable at the start.
         let mut coverage =
             if share.number == 0 { self.coverage_of_parts() } else { Coverage::default() };
-        let scan = Scan::new(&wanted.predicate, columns(wanted), &self.hidden, ScanOrder::Whole);
+        let scan = self.scan_of(&wanted.predicate, columns(wanted), ScanOrder::Whole);
         let sources = Sources { share, ..self.sources_of(&scan) };
         let stopped = || enough.get() || cancelled();
         match self.scan_sources(&scan, &sources, &stopped, (&mut sink, None), &mut coverage) {

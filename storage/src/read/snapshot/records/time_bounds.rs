@@ -24,23 +24,28 @@ impl Snapshot {
     /// The range of all record times; none if there are no records. Without a filter it comes from
     /// the metadata of batches and shards.
     pub fn time_bounds(&self) -> Option<Bounds> {
-        let Some(variant) = self.hidden.cache_variant() else { return self.stored_bounds() };
+        if self.filter().is_none() {
+            return self.stored_bounds();
+        }
+        let question = self.question_of_metadata("time bounds");
         let bare = Snapshot { batches: Vec::new(), shards: Arc::default(), ..self.clone() };
         let bare = Snapshot { deadline: None, progress: None, unreadable: Vec::new(), ..bare };
         let unflushed = Snapshot { batches: self.batches.clone(), ..bare.clone() };
         let mut bounds = unflushed.searched_bounds().unwrap_or_else(|| unflushed.stored_bounds());
         let began = Instant::now();
         let bounds_of = |shard: &Arc<ShardMeta>| {
-            let (cache, key) = (&self.cache.visible_times, shard.cache_key().with(&variant));
-            if let Some(known) = cache.get(key) {
-                return known.as_deref().copied();
+            // A compound shard begins where its first segment does, but is longer.
+            if let Some(known) = question.as_ref().and_then(|it| it.get(shard, shard.bytes)) {
+                return *known;
             }
             let only = || Snapshot {
                 shards: Arc::new(ShardList::new(vec![shard.clone()])),
                 ..bare.clone()
             };
             let found = (began.elapsed() < SEARCH_MAX).then(|| only().searched_bounds()).flatten();
-            let found = found.inspect(|found| cache.put(key, found.map(Arc::new)));
+            if let Some((question, found)) = question.as_ref().zip(found) {
+                question.put(shard, shard.bytes, Arc::new(found), size_of_val(&found));
+            }
             found.unwrap_or(Some((shard.time_min, shard.time_max)))
         };
         // The shards are sorted by their latest time.

@@ -12,8 +12,11 @@ use super::staged_filter::FilterSteps;
 use crate::catalog::Tombstone;
 use crate::memtable::{MemBatch, Tombstones};
 use crate::model::column;
-use crate::predicate::{RecordFilter, RequiredColumns};
+use crate::predicate::{Predicate, RecordFilter, RequiredColumns};
 use crate::shard::{RowRanges, ShardError, ShardReader};
+
+/// The number of a tombstone that only shows what a deletion would leave.
+pub(crate) const PREVIEW_NUMBER: u64 = u64::MAX;
 
 /// The default hides nothing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -28,9 +31,12 @@ impl HiddenRows {
         self.tombstones.is_empty() && self.filter.is_none()
     }
 
-    /// Tells apart what is cached of one shard for readers with a filter; none without a filter.
-    pub(crate) fn cache_variant(&self) -> Option<String> {
-        Some(format!("{} {}", self.tombstones.newest(), self.filter.as_ref()?.text()))
+    /// Tells apart what is cached of one segment for readers that see different rows. None for the
+    /// preview of a deletion.
+    pub(crate) fn identity(&self) -> Option<(Vec<u64>, Option<&Predicate>)> {
+        let deletions = Vec::from_iter(self.tombstones.iter().map(|tombstone| tombstone.number));
+        let filter = self.filter.as_ref().map(RecordFilter::predicate);
+        (!deletions.contains(&PREVIEW_NUMBER)).then_some((deletions, filter))
     }
 
     /// Those of some ascending rows of a batch that are not hidden.
@@ -103,7 +109,6 @@ impl From<Sent> for HiddenRows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::predicate::Predicate;
 
     #[test]
     fn a_node_that_knows_no_filters_cannot_read_a_request_with_one() {

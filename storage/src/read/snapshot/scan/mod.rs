@@ -11,6 +11,7 @@ mod staged_filter;
 pub(crate) mod time_range;
 mod unwanted_texts;
 
+use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -20,12 +21,13 @@ use crate::model::{RecordsView, Signal, UnixNanos};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TIME_COLUMNS, matching_among,
 };
+use crate::read::partial_cache::CachedQuestion;
 use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
 use super::ReadError;
 use hidden::HiddenRows;
-use staged_filter::{FilterSteps, ShardFilters};
+use staged_filter::{FilterSteps, ShardFilters, Take};
 
 /// Why a shard could not be scanned.
 pub(crate) enum ScanError {
@@ -112,6 +114,8 @@ pub(super) enum ScanOrder {
 /// that the cost per read stays low.
 const FIRST_PAGES: usize = 2;
 const PAGES_MAX: usize = 64;
+/// The rows that may match a search are kept if a shard has so many rows for each of their ranges.
+const ROWS_PER_KEPT_RANGE: u64 = if cfg!(test) { 2 } else { 16 };
 
 /// The matching rows of a batch in memory that are not hidden, ascending.
 pub(super) fn matching(
@@ -164,6 +168,9 @@ pub(super) struct Scan<'a> {
     pub(super) columns: RequiredColumns,
     hidden: &'a HiddenRows,
     pub(super) sweep: ScanOrder,
+    /// For each shard, the rows that may match after the earlier scans with this predicate. They
+    /// serve any columns, and also a time range that cuts the shard.
+    known_rows: Option<CachedQuestion>,
 }
 
 /// A scan within one shard.
@@ -172,6 +179,8 @@ struct ShardScan<'a> {
     reader: &'a ShardReader,
     filters: ShardFilters,
     cancelled: &'a dyn Fn() -> bool,
+    /// The rows that were tested and do not match, if the scan keeps its known rows.
+    rejected: RefCell<RowRanges>,
 }
 
 impl<'a> Scan<'a> {
@@ -182,7 +191,12 @@ impl<'a> Scan<'a> {
         hidden: &'a HiddenRows,
         sweep: ScanOrder,
     ) -> Scan<'a> {
-        Scan { predicate, conditions: FilterSteps::of(predicate), columns, hidden, sweep }
+        let conditions = FilterSteps::of(predicate);
+        Scan { predicate, conditions, columns, hidden, sweep, known_rows: None }
+    }
+
+    pub(super) fn with_known_rows(self, known_rows: Option<CachedQuestion>) -> Scan<'a> {
+        Scan { known_rows, ..self }
     }
 
     /// Passes every matching row of a shard to a sink, if the sink needs it and it is not hidden.
@@ -193,8 +207,8 @@ impl<'a> Scan<'a> {
         sink: &mut dyn RowSink,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
-        let may_match = |time_min, time_max| self.predicate.may_match_between(time_min, time_max);
-        if !may_match(meta.time_min, meta.time_max) || self.predicate.excludes_signal(meta.signal) {
+        let may_match = self.predicate.may_match_between(meta.time_min, meta.time_max);
+        if !may_match || self.predicate.excludes_signal(meta.signal) {
             return Ok(());
         }
         // A summary also counts hidden rows. If it is unreadable, the scan reports why.
@@ -208,48 +222,103 @@ impl<'a> Scan<'a> {
         if self.hidden.is_empty() && sink.take_summary(&known) {
             return Ok(());
         }
+        let known_rows = self.known_rows.as_ref().and_then(|it| it.get::<RowRanges>(meta, ()));
+        if known_rows.as_ref().is_some_and(|rows| rows.is_empty()) {
+            return Ok(());
+        }
+
         let mut stopped = false;
         guarded(cache, meta, &mut |reader| {
             let is_all = matches_all(self.predicate, reader.meta.signal);
-            let (candidates, filters) = match is_all {
-                true => (reader.all(), self.conditions.in_shard(&[])),
-                false => self.conditions.begin_shard(reader, self.predicate),
+            let (may_match, filters) = match &known_rows {
+                Some(rows) => (RowRanges::clone(rows), self.conditions.in_shard(&[])),
+                None if is_all => (reader.all(), self.conditions.in_shard(&[])),
+                None => self.conditions.begin_shard(reader, self.predicate),
             };
-            let candidates = self.hidden.visible_in_shard(reader, candidates)?;
+            let candidates = self.hidden.visible_in_shard(reader, may_match.clone())?;
             if is_all && candidates.len() == reader.meta.rows && sink.take_shard(reader, cache) {
                 return Ok(());
             }
-            let within = ShardScan { scan: self, reader, filters, cancelled };
-            let mut pages: Vec<&Page> = reader
-                .pages()
-                .iter()
-                .filter(|page| may_match(page.time_min, page.time_max))
-                .collect();
-            match self.sweep {
-                ScanOrder::Newest => pages.sort_by_key(|page| std::cmp::Reverse(page.time_max)),
-                ScanOrder::Oldest => pages.sort_by_key(|page| page.time_min),
-                ScanOrder::Whole => {}
-            }
-            let mut at_once =
-                if self.sweep == ScanOrder::Whole { pages.len() } else { FIRST_PAGES };
-            let mut pages = pages
-                .into_iter()
-                .map(|page| (page, candidates.within(page.rows.clone())))
-                .filter(|(_, rows)| !rows.is_empty());
-            loop {
-                let next: Vec<(&Page, RowRanges)> = pages.by_ref().take(at_once).collect();
-                if next.is_empty() || stopped {
-                    return Ok(());
+            let rejected = RefCell::default();
+            let within = ShardScan { scan: self, reader, filters, cancelled, rejected };
+            stopped = within.read_candidates(&candidates, sink)?;
+
+            let rejected = within.rejected.into_inner();
+            let has_learned = known_rows.is_none() || !rejected.is_empty();
+            if let Some(question) = self.known_rows.as_ref().filter(|_| has_learned) {
+                let left = may_match.without(&rejected);
+                if left.ranges().len() as u64 * ROWS_PER_KEPT_RANGE <= meta.rows {
+                    let bytes = size_of_val(left.ranges());
+                    question.put(meta, (), Arc::new(left), bytes);
                 }
-                stopped = within.read(next, sink)?;
-                at_once = (at_once * 2).min(PAGES_MAX.max(at_once));
             }
+            Ok(())
         })?;
         if stopped { Err(ScanError::Cancelled) } else { Ok(()) }
     }
 }
 
 impl ShardScan<'_> {
+    /// Reads the pages of some rows in the order of the scan. Returns whether the query was
+    /// cancelled.
+    fn read_candidates(
+        &self,
+        candidates: &RowRanges,
+        sink: &mut dyn RowSink,
+    ) -> Result<bool, ShardError> {
+        let Scan { predicate, sweep, .. } = *self.scan;
+        let may_match = |page: &&Page| predicate.may_match_between(page.time_min, page.time_max);
+        let mut pages = Vec::from_iter(self.reader.pages().iter().filter(may_match));
+        match sweep {
+            ScanOrder::Newest => pages.sort_by_key(|page| std::cmp::Reverse(page.time_max)),
+            ScanOrder::Oldest => pages.sort_by_key(|page| page.time_min),
+            ScanOrder::Whole => {}
+        }
+
+        let mut at_once = if sweep == ScanOrder::Whole { pages.len() } else { FIRST_PAGES };
+        let mut pages = pages
+            .into_iter()
+            .map(|page| (page, candidates.within(page.rows.clone())))
+            .filter(|(_, rows)| !rows.is_empty());
+        loop {
+            let next: Vec<(&Page, RowRanges)> = pages.by_ref().take(at_once).collect();
+            if next.is_empty() {
+                return Ok(false);
+            } else if self.read(next, sink)? {
+                return Ok(true);
+            }
+            at_once = (at_once * 2).min(PAGES_MAX.max(at_once));
+        }
+    }
+
+    /// Passes on the matching rows of some pages. Returns whether the query was cancelled.
+    fn read_matching(
+        &self,
+        pages: &[(&Page, RowRanges)],
+        columns: &RequiredColumns,
+        take: &mut Take<'_>,
+    ) -> Result<bool, ShardError> {
+        let keeps_rows = self.scan.known_rows.is_some();
+        let mut matches = Vec::new();
+        let goes_on = self.scan.conditions.read(
+            (self.reader, &self.filters),
+            rows_of(pages),
+            columns,
+            self.cancelled,
+            &mut |view, matching, numbers| {
+                if keeps_rows {
+                    matches.extend(matching.iter().map(|row| numbers[*row as usize]));
+                }
+                take(view, matching, numbers);
+            },
+        )?;
+        if keeps_rows && goes_on {
+            let rejected = rows_of(pages).without(&RowRanges::of_rows(matches));
+            self.rejected.replace_with(|earlier| rejected.or(earlier));
+        }
+        Ok(!goes_on)
+    }
+
     /// Reads some pages. Returns whether the query was cancelled.
     fn read(
         &self,
@@ -275,16 +344,9 @@ impl ShardScan<'_> {
         pages: &[(&Page, RowRanges)],
         sink: &mut dyn RowSink,
     ) -> Result<bool, ShardError> {
-        let goes_on = self.scan.conditions.read(
-            (self.reader, &self.filters),
-            rows_of(pages),
-            &self.scan.columns,
-            self.cancelled,
-            &mut |view, matching, numbers| {
-                sink.take(view, matching, RowNumbers::Of(numbers));
-            },
-        )?;
-        Ok(!goes_on)
+        self.read_matching(pages, &self.scan.columns, &mut |view, matching, numbers| {
+            sink.take(view, matching, RowNumbers::Of(numbers));
+        })
     }
 
     /// Reads rows for which the time range of the page is sufficient.
@@ -295,27 +357,20 @@ impl ShardScan<'_> {
     ) -> Result<bool, ShardError> {
         pages.sort_unstable_by_key(|(page, _)| page.rows.start);
         let columns = self.scan.columns.clone().without(&TIME_COLUMNS);
-        let goes_on = self.scan.conditions.read(
-            (self.reader, &self.filters),
-            rows_of(&pages),
-            &columns,
-            self.cancelled,
-            &mut |view, matching, numbers| {
-                let mut rest = matching;
-                while let Some(first) = rest.first() {
-                    let first = numbers[*first as usize];
-                    let (end, (time_min, time_max)) = together(
-                        &pages[pages.partition_point(|(page, _)| page.rows.end <= first)..],
-                        sink,
-                    );
-                    let (taken, after) =
-                        rest.split_at(rest.partition_point(|row| numbers[*row as usize] < end));
-                    sink.take_between(view, taken, time_min, time_max);
-                    rest = after;
-                }
-            },
-        )?;
-        Ok(!goes_on)
+        self.read_matching(&pages, &columns, &mut |view, matching, numbers| {
+            let mut rest = matching;
+            while let Some(first) = rest.first() {
+                let first = numbers[*first as usize];
+                let (end, (time_min, time_max)) = together(
+                    &pages[pages.partition_point(|(page, _)| page.rows.end <= first)..],
+                    sink,
+                );
+                let (taken, after) =
+                    rest.split_at(rest.partition_point(|row| numbers[*row as usize] < end));
+                sink.take_between(view, taken, time_min, time_max);
+                rest = after;
+            }
+        })
     }
 }
 

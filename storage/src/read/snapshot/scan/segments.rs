@@ -26,7 +26,7 @@ pub(crate) struct Segment {
 /// What the id index says of the shards that a read may need.
 pub(crate) struct Candidates {
     /// If each wanted record has one of some ids, the flushes that may have them.
-    hits: Option<LookupResult>,
+    pub(crate) hits: Option<LookupResult>,
 }
 
 impl Candidates {
