@@ -24,6 +24,7 @@ use crate::distributed::{Nodes, QueryPeers};
 use crate::error::{self, SqlError, refused};
 use crate::limits::{CANCEL_POLL_MS, DISTRIBUTED_DEPTH_MAX, SQL_SCANS_MAX};
 use crate::memory::{MemoryAccount, PlanMemory};
+use crate::partial_states::with_cached_states;
 use crate::reservations::{self, with_reservations};
 use crate::rows::{Rows, plain, result_bytes};
 use crate::session;
@@ -190,18 +191,13 @@ async fn physical_plan(
     source.skips.lock().end_run();
     let failed = |error| error::of(&error, text);
     let plan = state.optimize(plan).map_err(failed)?;
-    let plan = state
-        .query_planner()
-        .create_physical_plan(&plan, state)
-        .await
-        .and_then(with_reservations)
-        .map_err(failed)?;
+    let plan = state.query_planner().create_physical_plan(&plan, state).await.map_err(failed)?;
     if scans(&plan) > SQL_SCANS_MAX {
         return Err(refused(format!(
             "the statement reads tables more than {SQL_SCANS_MAX} times: split it up"
         )));
     }
-    Ok(plan)
+    with_cached_states(plan).and_then(with_reservations).map_err(failed)
 }
 
 /// Runs a plan on several nodes; none if it should run on this one.

@@ -17,6 +17,8 @@ mod mixed_types;
 mod named_journeys;
 mod names;
 mod numbers;
+mod operation_call;
+mod partial_states;
 mod planning;
 mod process;
 mod pushdown;

@@ -89,6 +89,17 @@ pub(crate) struct Skips {
     only_texts: BTreeSet<(String, Reason)>,
     /// Those of them whose texts the plans read.
     read_texts: BTreeSet<(String, Reason)>,
+    reuse: Reuse,
+}
+
+/// Whether the plans take states from the cache. Their records had no skipped values, and nothing
+/// tells whether they had numbers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Reuse {
+    #[default]
+    Allowed,
+    Used,
+    Forbidden,
 }
 
 impl Skips {
@@ -122,8 +133,27 @@ impl Skips {
         if self.only_texts.is_subset(&self.read_texts) {
             return false;
         }
-        *self = Skips { read_texts: &self.only_texts | &self.read_texts, ..Skips::default() };
+        let (read_texts, reuse) = match self.reuse {
+            Reuse::Used => (self.read_texts.clone(), Reuse::Forbidden),
+            _ => (&self.only_texts | &self.read_texts, Reuse::Allowed),
+        };
+        *self = Skips { read_texts, reuse, ..Skips::default() };
         true
+    }
+
+    /// Whether the running plan has skipped a value.
+    pub(crate) fn has_skipped(&self) -> bool {
+        let has_skipped = |counter: &SkipCounter| counter.lock().skipped.values().any(|it| *it > 0);
+        self.counters.iter().any(|(_, counter)| has_skipped(counter))
+    }
+
+    pub(crate) fn allows_reuse(&self) -> bool {
+        self.reuse != Reuse::Forbidden
+    }
+
+    /// Notes that a plan takes states from the cache.
+    pub(crate) fn note_reuse(&mut self) {
+        self.reuse = Reuse::Used;
     }
 
     /// Whether the plans read the texts of a name that were skipped for a reason.

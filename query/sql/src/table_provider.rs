@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Field, Schema, SchemaRef};
@@ -252,11 +252,9 @@ impl TableProvider for RecordsTable {
             Some(places) => Arc::new(self.schema.project(places)?),
             None => self.schema.clone(),
         };
-        let threads =
-            std::thread::available_parallelism().map_or(1, usize::from).min(SCAN_THREADS_MAX);
         // A plan is split between nodes where it joins partitions, so it needs two.
         let is_distributed = DistributedConfig::from_session_config(session.config()).is_ok();
-        let shares = threads.min(self.source.snapshot.parts()).max(1 + usize::from(is_distributed));
+        let shares = shares_of(&self.source).max(1 + usize::from(is_distributed));
         Ok(Arc::new(RecordsExec::new(self.source.clone(), scan, schema, limit, shares)))
     }
 
@@ -271,6 +269,17 @@ impl TableProvider for RecordsTable {
         };
         Ok(filters.iter().map(pushed).collect())
     }
+}
+
+/// The number of threads on which a statement reads.
+pub(crate) fn scan_threads() -> usize {
+    static THREADS: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    SCAN_THREADS_MAX.min(*THREADS)
+}
+
+fn shares_of(source: &QuerySource) -> usize {
+    scan_threads().min(source.snapshot.parts())
 }
 
 /// The scan of a table.
@@ -337,6 +346,18 @@ impl RecordsExec {
             number,
             scope: ScanScope::Whole,
         }
+    }
+
+    /// What it reads, if that is all matching records of the store of this process.
+    pub(crate) fn whole_scan(&self) -> Option<(&QuerySource, &TableScan)> {
+        let is_whole = matches!(self.scope, ScanScope::Whole) && self.limit.is_none();
+        (is_whole && self.source.server.is_none()).then_some((&self.source, &self.scan))
+    }
+
+    /// The same scan of other records.
+    pub(crate) fn of_source(&self, source: QuerySource) -> RecordsExec {
+        let shares = shares_of(&source);
+        RecordsExec::new(source, self.scan.as_ref().clone(), self.schema.clone(), None, shares)
     }
 
     /// The number of records in the shards that it may read.

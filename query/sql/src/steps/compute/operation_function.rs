@@ -19,6 +19,7 @@ use super::arguments::{Argument, Arguments};
 use super::compiled::Compiled;
 use super::operation::Operation;
 use crate::live_values::LiveValues;
+use crate::operation_call;
 
 impl Operation {
     /// The expression that applies it.
@@ -88,7 +89,7 @@ impl Hash for OperationFunction {
 
 impl ScalarUDFImpl for OperationFunction {
     fn name(&self) -> &str {
-        "needle_operation"
+        operation_call::NAME
     }
 
     /// The optimizer copies other functions into the filters after them (`push_down_filter`). A
