@@ -61,6 +61,16 @@ pub(crate) const BULK_DENSE_RECORDS_PER_SEED: usize = if cfg!(test) { 3 } else {
 pub(crate) const BULK_JOURNEY_RECORDS: usize = if cfg!(test) { 2 } else { 12 };
 /// Appearances of processes that are kept while the neighbors of many journeys are searched.
 pub(crate) const BULK_APPEARANCES_MAX: usize = 1 << 18;
+/// From so many seeds on, a count of journeys joins the id groups of segments, if these have at
+/// most so many records for each seed.
+pub(crate) const JOINED_SEEDS_MIN: u64 = if cfg!(test) { 16 } else { 1_024 };
+pub(crate) const JOINED_RECORDS_PER_SEED: u64 = 1_024;
+/// It joins those of the time range, and of so long before and after it.
+pub(crate) const JOINED_MARGIN_NS: i64 = 3_600_000_000_000;
+/// It follows the ids of at most so many other seeds. With more, it follows those of all.
+pub(crate) const JOINED_OTHER_SEEDS_MAX: usize = if cfg!(test) { 200 } else { 1 << 18 };
+/// A rollup stores its id groups if their hashes take at most this fraction of its bytes.
+pub(crate) const ID_GROUPS_BYTES_SHARE: u64 = 20;
 /// Error records of a journey that are compared to find the first error.
 pub(crate) const FIRST_ERROR_RECORDS: usize = 50;
 /// Length of the text of a first error in a list.

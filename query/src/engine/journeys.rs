@@ -25,7 +25,7 @@ use crate::response::{
 };
 use crate::rollups::reader::Reader;
 use crate::search;
-use crate::services::requests::served_by_spans;
+use crate::services::requests::{has_id, served_by_spans};
 use crate::stitch::StitchOptions;
 
 impl QueryEngine {
@@ -120,10 +120,8 @@ impl QueryEngine {
     ) -> Result<JourneyCounts, QueryError> {
         self.answer("journeys", tenant, move |context| {
             let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
-            let has_id =
-                Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into());
             let lacks_id =
-                Predicate::And(vec![predicate.clone(), Predicate::Not(Box::new(has_id))]);
+                Predicate::And(vec![predicate.clone(), Predicate::Not(Box::new(has_id()))]);
             let (without_id, _) =
                 context.snapshot.count(&lacks_id, start, end, &context.cancelled())?;
 

@@ -6,6 +6,7 @@ mod tests;
 use needle_storage::model::Signal;
 use needle_storage::{ReadError, RollupContent, Snapshot};
 
+use crate::journey::bulk::id_groups;
 use crate::rollups::Slots;
 use crate::rollups::reader::Reader;
 use crate::rollups::totals;
@@ -24,6 +25,7 @@ pub fn summarize(
     totals::write(&reader, signal, slots, &mut files)?;
     field_rollups::write(&reader, slots, &mut files)?;
     error_records::write(&reader, slots, &mut files)?;
+    id_groups::write(&reader, signal, &mut files)?;
     match signal {
         Signal::Logs => {
             patterns::rollup::write(&reader, slots, &mut files)?;

@@ -3,12 +3,13 @@
 //! A background journey stays within one service, and has no record that stands for a
 //! request of that service.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use needle_sql::steps::Seeds;
 use needle_storage::{Coverage, ReadError};
 
-use super::bulk::{self, BulkJourney, BulkReader, Detail};
+use super::bulk::{self, BulkJourney, BulkReader, Detail, JourneysById, Unserved};
+use crate::limits::JOINED_OTHER_SEEDS_MAX;
 use crate::output::completeness::completeness;
 use crate::response::{JourneyCounts, JourneyKind};
 use crate::rollups::reader::Reader;
@@ -49,15 +50,18 @@ impl<'r> KindFilter<'r> {
         mut journeys: Vec<BulkJourney>,
     ) -> Result<Vec<BulkJourney>, ReadError> {
         let Some(wanted) = self.wanted else { return Ok(journeys) };
-        self.read_sources(&journeys)?;
+        self.read_sources(journeys.iter().flat_map(|it| &it.unserved))?;
         let all = journeys.len();
-        journeys.retain(|journey| self.kind_of(journey) == wanted);
+        journeys.retain(|journey| self.kind_of(journey.unserved.as_ref()) == wanted);
         self.removed += (all - journeys.len()) as u64;
         Ok(journeys)
     }
 
-    fn read_sources(&mut self, journeys: &[BulkJourney]) -> Result<(), ReadError> {
-        let unserved = journeys.iter().filter_map(|journey| journey.unserved.as_ref());
+    /// Prepares [`KindFilter::kind_of`] for some journeys.
+    pub(crate) fn read_sources<'u>(
+        &mut self,
+        unserved: impl Iterator<Item = &'u Unserved>,
+    ) -> Result<(), ReadError> {
         let services = unserved.filter(|it| it.may_be_request).map(|it| &*it.service);
         let unknown = services.filter(|name| !self.is_served_by_spans.contains_key(*name));
         let unknown = BTreeSet::from_iter(unknown.map(str::to_owned));
@@ -69,9 +73,9 @@ impl<'r> KindFilter<'r> {
         Ok(())
     }
 
-    fn kind_of(&self, journey: &BulkJourney) -> JourneyKind {
+    pub(crate) fn kind_of(&self, unserved: Option<&Unserved>) -> JourneyKind {
         let has_spans = |service: &str| self.is_served_by_spans.get(service) == Some(&true);
-        match &journey.unserved {
+        match unserved {
             Some(it) if it.is_background(has_spans(&it.service)) => JourneyKind::Background,
             _ => JourneyKind::Request,
         }
@@ -86,8 +90,10 @@ impl<'r> KindFilter<'r> {
     ) -> Result<Coverage, ReadError> {
         let coverage =
             bulk::journeys::<ReadError>(read, seeds, Detail::Members, &mut |journeys| {
-                self.read_sources(&journeys)?;
-                journeys.iter().for_each(|journey| visit(journey, self.kind_of(journey)));
+                self.read_sources(journeys.iter().flat_map(|it| &it.unserved))?;
+                for journey in &journeys {
+                    visit(journey, self.kind_of(journey.unserved.as_ref()));
+                }
                 Ok(())
             })?;
         Ok(self.finish(coverage))
@@ -108,15 +114,51 @@ pub(crate) fn count(
 ) -> Result<JourneyCounts, ReadError> {
     let cancelled = || read.is_cancelled();
     let reader = Reader::new(read.snapshot(), &cancelled, (seeds.start, seeds.end));
-    let filter = KindFilter::new(None, reader, served_by_spans);
-    let mut requests = 0;
-    let mut background = 0;
-    let coverage = filter.for_each(read, seeds, &mut |_, kind| match kind {
-        JourneyKind::Background => background += 1,
-        JourneyKind::Request => requests += 1,
-    })?;
-    let completeness = completeness(&coverage);
-    Ok(JourneyCounts { requests, background, completeness, ..JourneyCounts::default() })
+    let mut filter = KindFilter::new(None, reader, served_by_spans);
+    let mut counts = JourneyCounts::default();
+    let mut add = |kind, count| match kind {
+        JourneyKind::Background => counts.background += count,
+        JourneyKind::Request => counts.requests += count,
+    };
+
+    let PlainCounts { by_service, others, mut coverage } = count_plain(read, seeds)?;
+    filter.read_sources(by_service.keys().flatten())?;
+    for (unserved, count) in &by_service {
+        add(filter.kind_of(unserved.as_ref()), *count);
+    }
+    coverage.include(filter.for_each(read, &others, &mut |_, kind| add(kind, 1))?);
+    Ok(JourneyCounts { completeness: completeness(&coverage), ..counts })
+}
+
+/// The journeys of some seeds that id groups tell apart.
+struct PlainCounts {
+    /// Their number, by what decides their kind.
+    by_service: HashMap<Option<Unserved>, u64, ahash::RandomState>,
+    /// The seeds of all other journeys.
+    others: Seeds,
+    coverage: Coverage,
+}
+
+fn count_plain(read: &impl BulkReader, seeds: &Seeds) -> Result<PlainCounts, ReadError> {
+    let Seeds { predicate, start, end } = seeds;
+    let (count, _) = read.snapshot().count(predicate, *start, *end, &|| read.is_cancelled())?;
+    if let Some(mut journeys) = JourneysById::around(read, (*start, *end), count)? {
+        let mut counted = HashSet::<u32, ahash::RandomState>::default();
+        let mut by_service = HashMap::default();
+        let others = journeys.of_seeds(read, seeds, JOINED_OTHER_SEEDS_MAX, &mut |journey| {
+            if counted.insert(journey.number) {
+                *by_service.entry(journey.unserved).or_default() += 1;
+            }
+        })?;
+        if let Some(others) = others {
+            return Ok(PlainCounts { by_service, others, coverage: journeys.coverage });
+        }
+    }
+    Ok(PlainCounts {
+        by_service: HashMap::default(),
+        others: seeds.clone(),
+        coverage: Coverage::default(),
+    })
 }
 
 #[cfg(test)]

@@ -49,6 +49,23 @@ impl Durations {
         }
     }
 
+    /// Adds the durations of a part of the records.
+    pub(crate) fn add_part(&mut self, part: &Durations, budget: &mut ExactBudget) {
+        match part {
+            Durations::Exact(all) => all.iter().for_each(|duration| self.add(*duration, budget)),
+            Durations::Rounded(sketch) => self.rounded(budget).add_all(sketch),
+        }
+    }
+
+    /// Frees its spare memory, and returns about how much it keeps.
+    pub(crate) fn shrink(&mut self) -> usize {
+        /// A sketch has at most so much.
+        const SKETCH_BYTES: usize = 64 << 10;
+        let Durations::Exact(all) = self else { return SKETCH_BYTES };
+        all.shrink_to_fit();
+        size_of_val(all.as_slice())
+    }
+
     /// Adds other durations, after the last was collected.
     pub(crate) fn add_all(&mut self, other: Durations) {
         match (&mut *self, other) {

@@ -5,7 +5,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use needle_storage::model::{Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, Coverage, ReadError, Rollup, Snapshot, TimeBuckets};
+use needle_storage::{
+    ColumnScan, Coverage, PartialResult, ReadError, Rollup, Snapshot, TimeBuckets,
+};
 use serde::Deserialize;
 
 use super::reader::{Reader, Visit};
@@ -187,6 +189,21 @@ impl Rest<'_> {
             true => self.all.coverage_of_all(covered),
             false => covered.pop().expect("there is a last part"),
         })
+    }
+
+    /// Passes partial results to `take` that have the rows of a scan, in the time ranges of the
+    /// parts.
+    pub(crate) fn scan_partial_results<T: PartialResult + Default>(
+        &self,
+        reader: &Reader<'_>,
+        scan: &ColumnScan<'_>,
+        take: &mut dyn FnMut(&T),
+    ) -> Result<(), ReadError> {
+        reader.include(self.scan(|Part { snapshot, start, end }| {
+            let scan = ColumnScan { start: *start, end: *end, ..*scan };
+            snapshot.scan_partial_results(&scan, &scan.columns, &T::default, reader.cancelled, take)
+        })?);
+        Ok(())
     }
 
     /// Visits the rows that a scan selects, in the time ranges of the parts.

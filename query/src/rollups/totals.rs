@@ -71,6 +71,13 @@ impl Tally {
         }
     }
 
+    pub(crate) fn add_part(&mut self, part: &Tally, budget: &mut ExactBudget) {
+        self.count += part.count;
+        self.failed += part.failed;
+        self.times = widened(self.times, part.times);
+        self.durations.add_part(&part.durations, budget);
+    }
+
     #[inline]
     pub(crate) fn add_total(&mut self, total: Total<'_>, failed: bool, budget: &mut ExactBudget) {
         self.count += total.rows;

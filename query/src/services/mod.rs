@@ -10,7 +10,7 @@ use needle_storage::model::{
     RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, ReadError, Rollup, TimeBuckets};
+use needle_storage::{ColumnScan, PartialResult, ReadError, Rollup, TimeBuckets};
 
 use crate::limits::SERVICES_MAX;
 use crate::output::completeness::completeness;
@@ -158,23 +158,16 @@ impl ServiceStats {
     ) -> Result<(), ReadError> {
         let scan =
             ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
-        rest.scan_columns(reader, &scan, &mut |view, rows| self.add(view, rows))
+        rest.scan_partial_results(reader, &scan, &mut |part| self.add_part(part))
     }
 
-    /// Counts the records of some rows.
-    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
-        let names = view.services();
-        let mut known: Vec<Option<usize>> = vec![None; names.map_or(0, |names| names.texts())];
-        let mut unnamed = None;
-        for row in rows.iter().map(|row| *row as usize) {
-            let time = view.time(row);
-            self.times = widened(self.times, Some((time, time)));
-            let code = names.and_then(|names| names.code(row));
-            let number = code.map_or(&mut unnamed, |code| &mut known[code]);
-            *number = number.or_else(|| self.number(view.service(row)));
-            match *number {
-                Some(number) => self.services[number].add(view, row, time, &mut self.budget),
-                None => self.overflow += 1,
+    fn add_part(&mut self, part: &ServiceStats) {
+        self.times = widened(self.times, part.times);
+        self.overflow += part.overflow;
+        for (name, service) in &part.services {
+            match self.number(name) {
+                Some(number) => self.services[number].add_part(service, &mut self.budget),
+                None => self.overflow += service.spans + service.logs,
             }
         }
     }
@@ -204,7 +197,50 @@ impl ServiceStats {
     }
 }
 
+impl PartialResult for ServiceStats {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let names = view.services();
+        let mut known: Vec<Option<usize>> = vec![None; names.map_or(0, |names| names.texts())];
+        let mut unnamed = None;
+        for row in rows.iter().map(|row| *row as usize) {
+            let time = view.time(row);
+            self.times = widened(self.times, Some((time, time)));
+            let code = names.and_then(|names| names.code(row));
+            let number = code.map_or(&mut unnamed, |code| &mut known[code]);
+            *number = number.or_else(|| self.number(view.service(row)));
+            match *number {
+                Some(number) => self.services[number].add(view, row, time, &mut self.budget),
+                None => self.overflow += 1,
+            }
+        }
+    }
+
+    fn finish(&mut self) -> usize {
+        let mut bytes = 0;
+        for (name, service) in &mut self.services {
+            if service.sent.served.all > 0 {
+                service.durations = Durations::default();
+            }
+            bytes += size_of::<Service>() + name.len();
+            bytes += service.durations.shrink() + service.served.durations.shrink();
+        }
+        bytes
+    }
+}
+
 impl Service {
+    fn add_part(&mut self, part: &Service, budget: &mut ExactBudget) {
+        self.spans += part.spans;
+        self.logs += part.logs;
+        self.errors += part.errors;
+        self.last_seen = self.last_seen.max(part.last_seen);
+        self.sent.add_part(&part.sent);
+        self.served.add_part(&part.served, budget);
+        if self.sent.served.all == 0 {
+            self.durations.add_part(&part.durations, budget);
+        }
+    }
+
     fn add(
         &mut self,
         view: &RecordsView<'_>,

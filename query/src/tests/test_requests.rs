@@ -1,6 +1,6 @@
 //! Generates the records of many requests, with every way in which ids join records or do not.
 
-use needle_storage::model::{Record, Severity, SpanKind, TraceId, Value};
+use needle_storage::model::{CanonicalId, Record, Severity, SpanKind, TraceId, Value};
 use needle_test_support::random::Random;
 
 use crate::stitch::test_records::{Shop, span_id};
@@ -53,6 +53,15 @@ pub(crate) fn requests(seed: u64, count: u64) -> Vec<Record> {
     records.extend(copies);
     records.sort_by_cached_key(|_| random.number());
     records
+}
+
+/// Whether an id of a record may be a part of another id, which leaves no journey to id groups.
+pub(crate) fn has_partial_id(record: &Record) -> bool {
+    crate::stitch::ids_of_record(record).iter().any(|id| match id {
+        CanonicalId::Short(bytes) => bytes[..2] != [0; 2],
+        CanonicalId::Opaque(text) => text.bytes().all(|byte| byte.is_ascii_hexdigit()),
+        CanonicalId::Wide(_) => false,
+    })
 }
 
 struct Request<'a> {

@@ -10,7 +10,7 @@ use needle_storage::model::{
     TraceId, UnixNanos, Value, ValueKind,
 };
 use needle_storage::{
-    BodyFormat, DecodedRequest, LocalDisk, RawRequest, SharedDecoder, Store, StoreSettings,
+    BodyFormat, Clock, DecodedRequest, LocalDisk, RawRequest, SharedDecoder, Store, StoreSettings,
     Summarizer, SystemClock, WriteRequest,
 };
 use prometheus_client::registry::Registry;
@@ -217,16 +217,6 @@ pub(crate) fn open_with(
         .expect("a store")
 }
 
-fn settings(folder: &Path) -> StoreSettings {
-    let data = folder.to_owned();
-    StoreSettings { data, wal_segment_bytes: 64 << 10, ..StoreSettings::default() }
-}
-
-fn open(settings: &StoreSettings, has_rollups: bool) -> Arc<Store> {
-    let decoder = |_: &RawRequest| Err("this test replays no requests".to_owned());
-    open_with(settings, Arc::new(decoder), has_rollups)
-}
-
 /// The files of the shards of a signal, in order.
 fn shard_files(folder: &Path, signal: Signal) -> Vec<PathBuf> {
     let days = std::fs::read_dir(folder.join("default").join(signal.as_str())).expect("days");
@@ -251,6 +241,7 @@ pub(crate) struct TestStore {
     pub(crate) store: Arc<Store>,
     pub(crate) runtime: tokio::runtime::Runtime,
     folder: tempfile::TempDir,
+    metrics: Registry,
 }
 
 impl TestStore {
@@ -288,12 +279,44 @@ impl TestStore {
     }
 
     fn empty(merge_bytes_max: usize, has_rollups: bool) -> TestStore {
+        let settings = StoreSettings { merge_bytes_max, ..StoreSettings::default() };
         let folder = tempfile::tempdir().expect("a folder");
-        let store =
-            open(&StoreSettings { merge_bytes_max, ..settings(folder.path()) }, has_rollups);
+        TestStore::open(folder, settings, Arc::new(SystemClock::default()), has_rollups)
+    }
+
+    /// An empty store with these settings and this clock.
+    pub(crate) fn with(settings: StoreSettings, clock: Arc<dyn Clock>) -> TestStore {
+        TestStore::open(tempfile::tempdir().expect("a folder"), settings, clock, true)
+    }
+
+    fn open(
+        folder: tempfile::TempDir,
+        settings: StoreSettings,
+        clock: Arc<dyn Clock>,
+        has_rollups: bool,
+    ) -> TestStore {
+        let data = folder.path().to_owned();
+        let settings = StoreSettings { data, wal_segment_bytes: 64 << 10, ..settings };
+        let decoder = Arc::new(|_: &RawRequest| Err("this test replays no requests".to_owned()));
+        let summarizer = has_rollups.then_some(crate::summarize as Summarizer);
+        let mut metrics = Registry::default();
+        let disk = Arc::new(LocalDisk);
+        let store = Store::open_with(&settings, decoder, disk, clock, summarizer, &mut metrics);
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
-        TestStore { store, runtime, folder }
+        TestStore { store: store.expect("a store"), runtime, folder, metrics }
+    }
+
+    fn reopen(folder: tempfile::TempDir) -> TestStore {
+        TestStore::open(folder, StoreSettings::default(), Arc::new(SystemClock::default()), true)
+    }
+
+    /// The number of partial results that queries have taken from its cache.
+    pub(crate) fn partial_results_reused(&self) -> u64 {
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &self.metrics).expect("a text");
+        let name = "needle_storage_partial_results_reused_total ";
+        text.lines().find_map(|line| line.strip_prefix(name)?.parse().ok()).expect("the metric")
     }
 
     /// Closes the store.
@@ -303,15 +326,14 @@ impl TestStore {
 
     /// Reopens the store with zeros in place of the first segment of each compound shard.
     pub(crate) fn reopened_with_damaged_segments(self) -> TestStore {
-        let TestStore { store, runtime, folder } = self;
-        drop(store);
+        let folder = self.closed();
         for path in Signal::ALL.into_iter().flat_map(|signal| shard_files(folder.path(), signal)) {
             let mut bytes = std::fs::read(&path).expect("a shard");
             let end = bytes.windows(8).position(|bytes| bytes == b"PAR1PAR1");
             bytes[..end.unwrap_or_default()].fill(0);
             std::fs::write(path, bytes).expect("written");
         }
-        TestStore { store: open(&settings(folder.path()), true), runtime, folder }
+        TestStore::reopen(folder)
     }
 
     /// Reopens the store, so that nothing is cached. Then removes the files of all shards of logs
@@ -322,12 +344,10 @@ impl TestStore {
 
     /// The same for either signal.
     pub(crate) fn reopened_without(self, signal: Signal, kept: usize) -> TestStore {
-        let TestStore { store, runtime, folder } = self;
-        drop(store);
-        let store = open(&settings(folder.path()), true);
-        let shards = shard_files(folder.path(), signal);
+        let reopened = TestStore::reopen(self.closed());
+        let shards = shard_files(reopened.folder.path(), signal);
         shards[kept..].iter().for_each(|shard| std::fs::remove_file(shard).expect("removed"));
-        TestStore { store, runtime, folder }
+        reopened
     }
 
     /// An engine with empty caches, like that of another node.
@@ -358,12 +378,25 @@ impl TestStore {
         self.append_decoded(|signal| decoded_records(records, signal), part);
     }
 
+    pub(crate) fn append_to(&self, tenant: &Tenant, records: &[Record], part: u8) {
+        self.append_decoded_to(tenant, |signal| decoded_records(records, signal), part);
+    }
+
     pub(crate) fn append_decoded(&self, decoded: impl Fn(Signal) -> DecodedRequest, part: u8) {
+        self.append_decoded_to(&Tenant::default(), decoded, part);
+    }
+
+    fn append_decoded_to(
+        &self,
+        tenant: &Tenant,
+        decoded: impl Fn(Signal) -> DecodedRequest,
+        part: u8,
+    ) {
         for (number, signal) in Signal::ALL.into_iter().enumerate() {
             let body = vec![part, number as u8].into();
             let format = BodyFormat::OtlpLogsJson;
             let request = RawRequest {
-                tenant: Tenant::default(),
+                tenant: tenant.clone(),
                 format,
                 arrival: UnixNanos(1),
                 service: None,

@@ -19,7 +19,7 @@ use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::response::{Journey, JourneySummary, Node};
 use crate::stitch::StitchOptions;
 use crate::stitch::test_records::{Shop, at, checkout, trace};
-use crate::tests::test_requests::requests;
+use crate::tests::test_requests::{has_partial_id, requests};
 use crate::tests::test_store::{TestStore, texts};
 
 fn context(store: &TestStore, is_cancelled: bool) -> QueryContext {
@@ -408,4 +408,51 @@ fn an_attribute_journey_id_keeps_its_name_in_sql() {
         let table = table.expect("an answer");
         assert_eq!((texts(&table).concat().concat(), table.notes.len()), (value.to_owned(), notes));
     }
+}
+
+/// Returns the number of journeys that id groups have told.
+fn assert_id_groups_give_the_journeys_of_their_ids(seed: u64) -> usize {
+    let mut records = requests(seed, 60);
+    let all = context(&TestStore::of_records(&records), false);
+    assert!(bulk::JourneysById::around(&all, (None, None), 1_000).unwrap().is_none());
+    records.retain(|record| !has_partial_id(record));
+    let store = TestStore::joining(true);
+    for (part, records) in (0..).zip(records.chunks(records.len().div_ceil(4))) {
+        if part == 2 {
+            store.merge();
+        } else {
+            store.flush();
+        }
+        store.append_records(records, part);
+    }
+    let context = context(&store, false);
+
+    let mut by_id = bulk::JourneysById::around(&context, (None, None), 1_000).unwrap().unwrap();
+    let mut numbers = BTreeSet::new();
+    let mut check = |journeys: Vec<BulkJourney>| {
+        for journey in journeys {
+            let opening = CanonicalId::of(&journey.opening).unwrap();
+            if let Some(plain) = by_id.of(opening.key()) {
+                assert!(numbers.insert(plain.number), "seed {seed}: {} is apart", journey.id);
+                assert_eq!(plain.unserved, journey.unserved, "seed {seed}: {}", journey.id);
+            }
+        }
+        Ok::<(), SqlError>(())
+    };
+    bulk::journeys(&context, &seeds("", None), Detail::Members, &mut check).unwrap();
+
+    let served_by_spans = crate::services::requests::served_by_spans;
+    for seeds in [seeds("", None), seeds("tag:a", None), seeds("", Some((3_000, 12_000)))] {
+        let counts = crate::journey::background::count(&context, &seeds, served_by_spans).unwrap();
+        let followed = in_bulk(&context, &seeds, JourneyDetail::Members).len() as u64;
+        assert_eq!(counts.requests + counts.background, followed, "seed {seed}");
+    }
+    numbers.len()
+}
+
+#[test]
+fn id_groups_give_the_journeys_of_their_ids() {
+    let first = campaign::number("SEED").unwrap_or(0);
+    let seeds = first..first + campaign::number("CASES").unwrap_or(7);
+    assert!(seeds.map(assert_id_groups_give_the_journeys_of_their_ids).sum::<usize>() > 50);
 }

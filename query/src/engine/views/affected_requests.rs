@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
 use needle_storage::ReadError;
-use needle_storage::model::{CanonicalId, RecordId, Signal, UnixNanos};
+use needle_storage::model::{CanonicalId, IdHash, RecordId, Signal, UnixNanos};
 use needle_storage::predicate::Predicate;
 
 use super::error_tally::JourneyError;
 use crate::engine::context::QueryContext;
 use crate::journey::background::KindFilter;
+use crate::journey::bulk::JourneysById;
+use crate::limits::JOINED_MARGIN_NS;
 use crate::response::JourneyKind;
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{COLUMNS, Occurrence, hash_of};
 use crate::services::requests::{of_services, served_by_spans, served_spans};
 
-/// So many journeys are looked up at once. More are first narrowed by a scan of root spans.
+/// So many journeys are looked up at once. More are first narrowed.
 const LOOKUPS_FEW: usize = 128;
-/// That scan finds the jobs that began at most so long before the time range.
-const JOB_NS_MAX: i64 = 3_600_000_000_000;
 
 type Hashes = HashSet<u64, ahash::RandomState>;
 type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
@@ -69,35 +69,72 @@ impl AffectedRequests {
             let (service, error) = errors[0];
             Candidate { service, error, is_local: errors.iter().all(|it| it.0 == service) }
         }));
-        if candidates.len() > LOOKUPS_FEW {
-            narrow(context, &mut candidates, range)?;
-        }
         let mut found = AffectedRequests {
             total: 0,
             journeys: HashMap::default(),
             background: Hashes::default(),
         };
+        let cancelled = context.cancelled();
+        let reader = Reader::new(&context.snapshot, &cancelled, range);
+        let mut filter = KindFilter::new(None, reader, served_by_spans);
+        if candidates.len() > LOOKUPS_FEW {
+            narrow_requests(context, &mut candidates, range)?;
+            found.join(context, &mut candidates, &mut filter, range)?;
+            narrow_traces(context, &mut candidates, range)?;
+        }
         if !candidates.is_empty() {
-            found.look_up(context, &candidates, range)?;
+            found.look_up(context, &candidates, filter)?;
         }
         found.total = found.requests_among(&found.failures_of(by_id.map(|errors| errors[0].1)));
         Ok(found)
+    }
+
+    /// Judges the errors whose journeys the id groups of segments tell, and removes them.
+    fn join(
+        &mut self,
+        context: &QueryContext,
+        candidates: &mut Vec<Candidate<'_>>,
+        filter: &mut KindFilter<'_>,
+        range: TimeRange,
+    ) -> Result<(), ReadError> {
+        // A scan of root spans is quicker for traces alone.
+        let seeds = candidates.iter().filter(|it| !it.error.has_trace).count() as u64;
+        let Some(mut journeys) = JourneysById::around(context, range, seeds)? else {
+            return Ok(());
+        };
+
+        // The first id of a journey stands for it.
+        let mut firsts: HashMap<u32, u64, ahash::RandomState> = HashMap::default();
+        let mut unserved = Vec::new();
+        candidates.retain(|Candidate { error, .. }| {
+            let Some(journey) = journeys.of(IdHash(error.hash)) else { return true };
+            let first = *firsts.entry(journey.number).or_insert(error.hash);
+            if first == error.hash {
+                unserved.extend(journey.unserved.map(|it| (first, it)));
+            } else {
+                self.journeys.insert(error.hash, first);
+            }
+            false
+        });
+
+        filter.read_sources(unserved.iter().map(|(_, it)| it))?;
+        unserved.retain(|(_, it)| filter.kind_of(Some(it)) == JourneyKind::Background);
+        self.background.extend(unserved.into_iter().map(|(journey, _)| journey));
+        context.report.add_failures(journeys.coverage.failures);
+        Ok(())
     }
 
     fn look_up(
         &mut self,
         context: &QueryContext,
         candidates: &[Candidate<'_>],
-        range: TimeRange,
+        filter: KindFilter<'_>,
     ) -> Result<(), ReadError> {
         let hashes: HashMap<RecordId, u64, ahash::RandomState> =
             candidates.iter().map(|it| (it.error.record.0, it.error.hash)).collect();
         let records = candidates.iter().map(|it| it.error.record).collect();
         let seeds =
             Seeds { predicate: Predicate::Among(Arc::new(records)), start: None, end: None };
-        let cancelled = context.cancelled();
-        let reader = Reader::new(&context.snapshot, &cancelled, range);
-        let filter = KindFilter::new(None, reader, served_by_spans);
         let coverage = filter.for_each(context, &seeds, &mut |journey, kind| {
             let Some(own) = CanonicalId::of(&journey.id).map(hash_of) else { return };
             let seeds = journey.members.iter().filter(|member| member.is_seed);
@@ -130,47 +167,58 @@ impl AffectedRequests {
     }
 }
 
-/// Keeps the errors whose journey has to be looked up. A trace may be a background journey if its
-/// root serves no request. A request id may be one in a service whose requests are spans, and may
-/// belong to the trace of another error.
-fn narrow(
+/// The services in which all errors of some trace, or of some request id, are.
+fn local_services(candidates: &[Candidate<'_>], has_trace: bool) -> BTreeSet<String> {
+    let own = candidates.iter().filter(|it| it.is_local && it.error.has_trace == has_trace);
+    let names = BTreeSet::from_iter(own.map(|it| it.service));
+    names.into_iter().map(str::to_owned).collect()
+}
+
+/// Keeps the request ids whose journey has to be known. One may belong to the trace of another
+/// error, and may be a background journey in a service whose requests are spans.
+fn narrow_requests(
     context: &QueryContext,
     candidates: &mut Vec<Candidate<'_>>,
     (start, end): TimeRange,
 ) -> Result<(), ReadError> {
-    let services = |has_trace: bool| {
-        let own = candidates.iter().filter(|it| it.is_local && it.error.has_trace == has_trace);
-        let names = BTreeSet::from_iter(own.map(|it| it.service));
-        BTreeSet::from_iter(names.into_iter().map(str::to_owned))
-    };
+    if candidates.iter().any(|it| it.error.has_trace) {
+        return Ok(());
+    }
     let cancelled = context.cancelled();
-    let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
+    let earlier = start.map(|start| start.saturating_add_signed(-JOINED_MARGIN_NS));
     let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
+    let with_spans = served_by_spans(&reader, &local_services(candidates, false))?;
+    candidates.retain(|it| it.is_local && with_spans.contains(it.service));
+    context.report.add_failures(reader.coverage().failures);
+    Ok(())
+}
+
+/// Keeps the traces that may be background journeys: their root serves no request.
+fn narrow_traces(
+    context: &QueryContext,
+    candidates: &mut Vec<Candidate<'_>>,
+    (start, end): TimeRange,
+) -> Result<(), ReadError> {
     let mut roots = Hashes::default();
-    let of_traces = services(true);
-    if !of_traces.is_empty() {
+    let services = local_services(candidates, true);
+    if !services.is_empty() {
         let is_unserved_root = Predicate::And(vec![
             Predicate::Signal(Signal::Spans),
-            of_services(&of_traces),
+            of_services(&services),
             Predicate::Not(Box::new(served_spans(false))),
             Predicate::IsRoot,
         ]);
         let wanted: Hashes = candidates.iter().map(|it| it.error.hash).collect();
+        let cancelled = context.cancelled();
+        let earlier = start.map(|start| start.saturating_add_signed(-JOINED_MARGIN_NS));
+        let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
         reader.scan(&is_unserved_root, &COLUMNS, None, &mut |view, rows| {
             let hashes = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);
             roots.extend(hashes.filter(|hash| wanted.contains(hash)));
         })?;
+        context.report.add_failures(reader.coverage().failures);
     }
-    let has_traces = candidates.iter().any(|it| it.error.has_trace);
-    let mut with_spans = services(false);
-    if !with_spans.is_empty() && !has_traces {
-        with_spans = served_by_spans(&reader, &with_spans)?;
-    }
-    candidates.retain(|Candidate { service, error, is_local }| match error.has_trace {
-        true => *is_local && roots.contains(&error.hash),
-        false => has_traces || *is_local && with_spans.contains(*service),
-    });
-    context.report.add_failures(reader.coverage().failures);
+    candidates.retain(|it| !it.error.has_trace || it.is_local && roots.contains(&it.error.hash));
     Ok(())
 }
 

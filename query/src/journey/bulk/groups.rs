@@ -14,7 +14,7 @@ use crate::limits::{CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
 use crate::stitch::{is_weak, joins_nothing};
 
 /// With fewer ids, none is a hub and the rounds of a search suffice.
-const PLAIN_IDS_MAX: usize = CLOSE_ROUNDS_MAX - 1;
+pub(super) const PLAIN_IDS_MAX: usize = CLOSE_ROUNDS_MAX - 1;
 const _: () = assert!(PLAIN_IDS_MAX <= HUB_IDS_MAX);
 
 /// For each crowded id that was examined, whether it is a hub that joins nothing.

@@ -5,13 +5,12 @@ use std::ops::Range;
 
 use needle_sql::steps::Seeds;
 use needle_storage::model::conventions::duration_keys;
-use needle_storage::model::{
-    Attributes, CanonicalId, RecordId, RecordsView, Signal, UnixNanos, Value, column,
-};
+use needle_storage::model::{Attributes, RecordId, RecordsView, Signal, UnixNanos, column};
 use needle_storage::{ColumnScan, IdScan, ReadError, RecordPlace};
 
 use super::id_graph::{GraphRecord, IdGraph, RawIds};
 use super::reader::{BulkReader, Reading};
+use super::sessions::SessionReader;
 use super::unserved::Role;
 use crate::limits::CLOSE_ROUNDS_MAX;
 use crate::stitch::{LOG_KEYS, RecordBits, SESSION_KEYS, request_range_of};
@@ -138,7 +137,8 @@ impl<'a, R: BulkReader> Loader<'a, R> {
         kind: Rows,
     ) {
         let until = self.read.reader.until();
-        let mut attributes = RowAttributes::of(view, self.has_durations);
+        let mut sessions = SessionReader::of(view);
+        let extents = ExtentReader::of(view, self.has_durations);
         let mut services = vec![None; view.services().map_or(0, |names| names.texts())];
         // Rows with the same ids follow each other, so they are looked up once.
         let (mut raw, mut last) = (Vec::new(), Vec::new());
@@ -168,12 +168,6 @@ impl<'a, R: BulkReader> Loader<'a, R> {
                 None => self.graph.service(""),
             };
             let parent = view.parent_span_id(row);
-            let role = match view.signal {
-                Signal::Spans => {
-                    Role::of_span(view.kind(row).unwrap_or_default(), parent.is_none())
-                }
-                Signal::Logs => Role::of_log(RawIds(&last).trace_id().is_some()),
-            };
             self.graph.records.push(GraphRecord {
                 record_id,
                 time: view.time(row),
@@ -183,9 +177,10 @@ impl<'a, R: BulkReader> Loader<'a, R> {
                 set,
                 service,
                 is_span: view.signal == Signal::Spans,
-                role,
+                role: Role::of_row(view, row),
             });
-            let (start, end) = attributes.read(row, &mut self.graph);
+            sessions.read(row, |id| _ = self.graph.sessions.insert(id));
+            let (start, end) = extents.read(row);
             let extent = &mut self.graph.sets[set as usize].extent;
             *extent = (extent.0.min(start), extent.1.max(end));
             self.note_seed(record_id, set, kind);
@@ -206,50 +201,29 @@ impl<'a, R: BulkReader> Loader<'a, R> {
     }
 }
 
-/// Reads the few attributes that matter for the ids and the extent of a row.
-struct RowAttributes<'v, 'a> {
+/// Reads when the rows of a view begin and end.
+struct ExtentReader<'v, 'a> {
     view: &'v RecordsView<'a>,
-    has_durations: bool,
-    /// The positions of the separate columns that matter.
-    columns: Vec<usize>,
-    is_resource_read: Vec<bool>,
+    /// The positions of the separate columns of durations; none if those of logs do not count.
+    duration_columns: Option<Vec<usize>>,
 }
 
-impl<'v, 'a> RowAttributes<'v, 'a> {
-    fn of(view: &'v RecordsView<'a>, has_durations: bool) -> RowAttributes<'v, 'a> {
-        let has_durations = has_durations && view.signal == Signal::Logs;
-        let matters = |key| is_session_key(key) || has_durations && is_duration_key(key);
+impl<'v, 'a> ExtentReader<'v, 'a> {
+    fn of(view: &'v RecordsView<'a>, has_durations: bool) -> ExtentReader<'v, 'a> {
         let columns = view.attribute_columns().iter().enumerate();
-        RowAttributes {
-            view,
-            has_durations,
-            columns: columns.filter(|(_, column)| matters(column.key)).map(|(at, _)| at).collect(),
-            is_resource_read: vec![false; view.resource().map_or(0, |texts| texts.texts())],
-        }
+        let columns = columns.filter(|(_, column)| is_duration_key(column.key)).map(|(at, _)| at);
+        let has_durations = has_durations && view.signal == Signal::Logs;
+        ExtentReader { view, duration_columns: has_durations.then(|| columns.collect()) }
     }
 
-    /// Notes the sessions that a row names, and returns its extent.
-    fn read(&mut self, row: usize, graph: &mut IdGraph) -> (UnixNanos, UnixNanos) {
+    fn read(&self, row: usize) -> (UnixNanos, UnixNanos) {
         let view = self.view;
-        if let Some(resources) = view.resource()
-            && let Some(code) = resources.code(row)
-            && !std::mem::replace(&mut self.is_resource_read[code], true)
-            && resources.values().value(code).contains("session")
-            && let Ok(Value::Map(entries)) = Value::from_json(resources.values().value(code))
-        {
-            let sessions = entries.iter().filter(|(key, _)| is_session_key(key));
-            graph.sessions.extend(sessions.filter_map(|(_, id)| CanonicalId::of(&id.text())));
-        }
-        let columns = self.columns.iter().map(|at| &view.attribute_columns()[*at]);
-        let own = columns.filter_map(|column| Some((column.key, column.get(row)?)));
-        let mut states_duration = false;
-        for (key, value) in own.chain(view.other_attributes(row)) {
-            if is_session_key(key) {
-                graph.sessions.extend(CanonicalId::of(&value.text()));
-            }
-            states_duration |= self.has_durations && is_duration_key(key);
-        }
         let time = view.time(row);
+        let states_duration = self.duration_columns.as_ref().is_some_and(|columns| {
+            columns.iter().any(|at| view.attribute_columns()[*at].get(row).is_some())
+                || view.other_attributes(row).any(|(key, _)| is_duration_key(key))
+        });
+
         // The span that a log record names covers its work.
         if states_duration && view.span_id(row).is_none() {
             let all = view.attributes(row).filter(|(key, _)| LOG_KEYS.binary_search(key).is_ok());
@@ -262,8 +236,4 @@ impl<'v, 'a> RowAttributes<'v, 'a> {
 
 fn is_duration_key(key: &str) -> bool {
     duration_keys().any(|own| own == key)
-}
-
-fn is_session_key(key: &str) -> bool {
-    key.starts_with("session") && SESSION_KEYS.contains(&key)
 }

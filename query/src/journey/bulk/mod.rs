@@ -10,16 +10,21 @@
 //! 4. [`members`] turns a plain group into a journey. For any other group it runs the search of a
 //!    single journey, over outlines in memory.
 //! 5. [`trees`] stitches the journeys, if trees are wanted and [`named_tree`] does not suffice.
+//!
+//! A caller that only counts journeys asks [`by_ids`] first, and takes these steps for the rest.
 
+mod by_ids;
 mod chunks;
 mod groups;
 mod id_graph;
+pub(crate) mod id_groups;
 mod load;
 mod members;
 mod named_tree;
 mod periods;
 mod reaching;
 mod reader;
+mod sessions;
 mod trees;
 mod unserved;
 
@@ -32,6 +37,7 @@ use needle_storage::{ColumnScan, Coverage, ReadError, RecordPlace};
 
 use crate::limits::BULK_CHUNK_RECORDS;
 use crate::stitch::{CollectedRecords, RecordBits, SourceInterner};
+pub(crate) use by_ids::JourneysById;
 use groups::{Group, Groups, Verdicts};
 pub(crate) use members::{BulkJourney, opening_id, spelling_of};
 use members::{OddGroup, hubs_of};

@@ -51,6 +51,10 @@ impl<T: Default> ByService<T> {
         known.unwrap_or_else(|| self.0.insert_full(name.to_owned(), T::default()).0)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&String, &T)> {
+        self.0.iter()
+    }
+
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {
         self.0.values()
     }

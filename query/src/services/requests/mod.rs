@@ -23,7 +23,7 @@ use needle_storage::model::{
     RecordId, RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
 use needle_storage::predicate::{Comparison, Field, Predicate};
-use needle_storage::{ColumnScan, ReadError};
+use needle_storage::{ColumnScan, PartialResult, ReadError};
 
 use crate::rollups::reader::Reader;
 use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
@@ -32,6 +32,7 @@ use by_service::ByService;
 pub(crate) use by_service::of_services;
 pub(crate) use resolve::{Resolved, is_resolved, resolve};
 pub(crate) use series::series;
+pub(crate) use sources::has_id;
 pub(crate) use stats::{RequestStats, RequestSummary};
 
 /// Whether a span of this kind may be a request of a service that states no kinds. OTLP lets a
@@ -69,6 +70,11 @@ pub(crate) struct Count {
 }
 
 impl Count {
+    fn add_part(&mut self, part: Count) {
+        self.all += part.all;
+        self.failed += part.failed;
+    }
+
     fn add(&mut self, count: u64, have_failed: bool) {
         self.all += count;
         self.failed += if have_failed { count } else { 0 };
@@ -85,6 +91,15 @@ impl Sent {
                 self.add_spans(view.kind(row).unwrap_or_default(), status, 1);
             }
         }
+    }
+
+    /// Adds what it has sent in other records.
+    pub(crate) fn add_part(&mut self, part: &Sent) {
+        self.served.add_part(part.served);
+        self.has_failed_consumer |= part.has_failed_consumer;
+        self.possible_entries |= part.possible_entries;
+        self.logs.add_part(part.logs);
+        self.records += part.records;
     }
 
     /// Adds the records of a cell of a rollup.
@@ -127,10 +142,20 @@ fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadErro
         &[column::SERVICE_NAME, column::KIND, column::STATUS_CODE, column::SEVERITY_NUMBER];
     let scan =
         ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
-    rest.scan_columns(reader, &scan, &mut |view, rows| {
-        sent.for_each(view, rows, |sent, row| sent.add(view, row));
+    rest.scan_partial_results(reader, &scan, &mut |part: &ByService<Sent>| {
+        part.iter().for_each(|(name, own)| sent.get_mut(name).add_part(own));
     })?;
     Ok(sent.into_iter().collect())
+}
+
+impl PartialResult for ByService<Sent> {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        self.for_each(view, rows, |sent, row| sent.add(view, row));
+    }
+
+    fn finish(&mut self) -> usize {
+        self.iter().map(|(name, _)| size_of::<(String, Sent)>() + name.len()).sum()
+    }
 }
 
 /// Those of some services whose requests are their server and consumer spans.

@@ -73,7 +73,8 @@ fn lacks_failures(of_spans: Count, lines: Count) -> bool {
     lines.all > of_spans.all + margin && lines.failed > of_spans.failed
 }
 
-fn has_id() -> Predicate {
+/// The records with a request id or a trace id.
+pub(crate) fn has_id() -> Predicate {
     Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into())
 }
 
