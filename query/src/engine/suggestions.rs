@@ -122,7 +122,12 @@ impl Selection {
         let unlisted = format!("is:failed -has:error | where -journey({listed})");
         let failed = Query::parse(&unlisted).ok()?.text_within(&self.query);
 
-        let found = self.probing(budget, |prober| prober.matches(&failed))?;
+        let (found, is_untried) =
+            self.probing(budget, |prober| (prober.matches(&failed), prober.has_unfinished()));
+        let Some(found) = found else {
+            let reason = "the server could not check in time for failed requests without an error";
+            return is_untried.then(|| Remark::offer(RemarkKind::Untried, reason, failed).into());
+        };
         let bound = if found.is_whole { "" } else { "at least " };
         let requests = if found.count == 1 { "request has" } else { "requests have" };
         let text = format!(
