@@ -20,6 +20,8 @@ mod pages;
 mod probes;
 mod report;
 mod requests;
+#[cfg(test)]
+mod reuse_tests;
 mod run;
 mod selection;
 mod sql;

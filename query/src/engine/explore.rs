@@ -27,12 +27,7 @@ impl QueryEngine {
                 .noting_skipped()
                 .derived();
             let plan = latency::Plan::of(&request, predicate, reading.snapshot.time_bounds())?;
-            let mut tally = plan.tally();
-            let coverage =
-                snapshot.scan_columns(&plan.look(), &reading.cancelled(), &mut |view, rows| {
-                    tally.add(view, rows);
-                })?;
-            Ok(plan.answer(tally, &coverage))
+            Ok(plan.run(&snapshot, &reading.cancelled())?)
         })
         .await
     }

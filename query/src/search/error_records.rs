@@ -13,9 +13,8 @@ use needle_storage::model::{
     CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldReader, FieldTest, Predicate};
-use needle_storage::{ColumnScan, ReadError, RollupContent};
+use needle_storage::{ColumnScan, PartialResult, ReadError, RollupContent};
 use serde::{Deserialize, Serialize};
-use twox_hash::XxHash3_64;
 
 use crate::language::{Query, places};
 use crate::limits::CALL_LABEL_BYTES_MAX;
@@ -63,6 +62,14 @@ pub(crate) struct Shape {
     pub(crate) has_trace: bool,
     /// The label of spans, unless it is their name and has several words.
     pub(crate) label: Option<String>,
+}
+
+impl Shape {
+    /// Its approximate memory.
+    fn bytes(&self) -> usize {
+        let texts = self.version.iter().chain(&self.label).chain([&self.text]);
+        SHAPE_BYTES + texts.map(String::len).sum::<usize>()
+    }
 }
 
 /// One record of a shape. They are ordered by time.
@@ -162,11 +169,7 @@ impl Occurrence {
 
 /// The hash by which an [`Occurrence`] names its request.
 pub(crate) fn hash_of(id: CanonicalId) -> u64 {
-    match id {
-        CanonicalId::Short(bytes) => XxHash3_64::oneshot(&bytes),
-        CanonicalId::Wide(bytes) => XxHash3_64::oneshot(&bytes),
-        CanonicalId::Opaque(text) => XxHash3_64::oneshot(text.as_bytes()),
-    }
+    id.key().0
 }
 
 /// Adds the table to the files of a rollup.
@@ -181,10 +184,9 @@ pub(crate) fn write(
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         by_cell.resize_with(cells.len(), BTreeMap::new);
         for (cell, (shape, record)) in numbers.iter().zip(errors_in(view, rows)) {
-            let texts = shape.version.iter().chain(&shape.label).chain([&shape.text]);
-            let shape_bytes: usize = texts.map(String::len).sum();
+            let shape_bytes = shape.bytes();
             let records = by_cell[*cell as usize].entry(shape).or_default();
-            bytes += if records.is_empty() { SHAPE_BYTES + shape_bytes } else { 0 };
+            bytes += if records.is_empty() { shape_bytes } else { 0 };
             records.push(record);
         }
         if bytes > TEXT_BYTES_MAX {
@@ -248,11 +250,35 @@ pub(crate) fn for_each(
     let also = Some(&FIELDS.columns);
     let scan = ColumnScan { predicate, start, end, columns: &COLUMNS, attributes: &[], also };
     reader.include(rest.scan(|part| {
-        part.snapshot.scan_columns(&scan, reader.cancelled, &mut |view, rows| {
-            for (row, (shape, record)) in rows.iter().zip(errors_in(view, rows)) {
-                visit(view.service(*row as usize), &shape, &mut [record].into_iter());
+        let take = &mut |ErrorLists(lists): &ErrorLists| {
+            for ((service, shape), records) in lists {
+                visit(service, shape, &mut records.iter().copied());
             }
-        })
+        };
+        part.snapshot.scan_partial_results(&scan, &(), &ErrorLists::default, reader.cancelled, take)
     })?);
     Ok(())
+}
+
+/// Some errors by their service and shape, in order of time.
+#[derive(Default)]
+struct ErrorLists(BTreeMap<(String, Shape), Vec<Occurrence>>);
+
+impl PartialResult for ErrorLists {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        for (row, (shape, record)) in rows.iter().zip(errors_in(view, rows)) {
+            let service = view.service(*row as usize).to_owned();
+            self.0.entry((service, shape)).or_default().push(record);
+        }
+    }
+
+    fn finish(&mut self) -> usize {
+        let mut bytes = 0;
+        for ((service, shape), records) in &mut self.0 {
+            records.sort_unstable();
+            records.shrink_to_fit();
+            bytes += service.len() + shape.bytes() + size_of_val(records.as_slice());
+        }
+        bytes
+    }
 }

@@ -4,11 +4,11 @@
 //! Durations fall into bands, two for each power of two, so that a band's end is 1.4 times its
 //! beginning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use needle_storage::model::{RecordsView, Severity, Signal, StatusCode, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
-use needle_storage::{ColumnScan, Coverage, TimeBuckets};
+use needle_storage::{ColumnScan, Coverage, PartialResult, ReadError, Snapshot, TimeBuckets};
 
 use super::histogram;
 use crate::error::QueryError;
@@ -44,22 +44,34 @@ impl Plan {
         })
     }
 
-    pub(crate) fn look(&self) -> ColumnScan<'_> {
-        ColumnScan {
+    /// Counts the matching records of a snapshot.
+    pub(crate) fn run(
+        &self,
+        snapshot: &Snapshot,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<LatencyAnswer, ReadError> {
+        let scan = ColumnScan {
             predicate: &self.predicate,
             start: self.start,
             end: self.end,
             columns: &COLUMNS,
             attributes: &[],
             also: Some(&HAS_DURATION),
-        }
+        };
+        let mut tally = self.tally();
+        let grid = Grid::of(tally.buckets);
+        let empty = || Cells { grid, counts: HashMap::default() };
+        let coverage =
+            snapshot
+                .scan_partial_results(&scan, &grid, &empty, cancelled, &mut |it| tally.add(it))?;
+        Ok(self.answer(tally, &coverage))
     }
 
-    pub(crate) fn tally(&self) -> Tally {
+    fn tally(&self) -> Tally {
         Tally { buckets: self.buckets.unwrap_or(TimeBuckets::ONE), bands: BTreeMap::new() }
     }
 
-    pub(crate) fn answer(&self, tally: Tally, coverage: &Coverage) -> LatencyAnswer {
+    fn answer(&self, tally: Tally, coverage: &Coverage) -> LatencyAnswer {
         let completeness = completeness(coverage);
         let Some(TimeBuckets { first, width_ns, count }) = self.buckets else {
             return LatencyAnswer { completeness, ..LatencyAnswer::default() };
@@ -76,28 +88,68 @@ impl Plan {
     }
 }
 
+/// The borders of buckets without a first and a last one. They stay while a time range moves.
+#[derive(Clone, Copy, serde::Serialize)]
+struct Grid {
+    width_ns: u64,
+    /// The earliest border.
+    offset_ns: u64,
+}
+
+impl Grid {
+    fn of(buckets: TimeBuckets) -> Grid {
+        Grid { width_ns: buckets.width_ns, offset_ns: buckets.first.0 % buckets.width_ns }
+    }
+
+    /// The last border up to a time, or 0 before the earliest.
+    fn start_of(self, time: UnixNanos) -> UnixNanos {
+        let after_first = time.0.checked_sub(self.offset_ns);
+        UnixNanos(after_first.map_or(0, |nanos| time.0 - nanos % self.width_ns))
+    }
+}
+
+/// The counts of some records.
+struct Cells {
+    grid: Grid,
+    /// The records and the failed ones, by the start of their bucket and by their band.
+    counts: HashMap<(UnixNanos, i32), [u64; 2], ahash::RandomState>,
+}
+
+impl PartialResult for Cells {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let durations = DurationReader::new(view);
+        for row in rows.iter().map(|row| *row as usize) {
+            let band = band_of(durations.get(row).unwrap_or(0));
+            let cell = self.counts.entry((self.grid.start_of(view.time(row)), band));
+            let [count, errors] = cell.or_default();
+            *count += 1;
+            *errors += u64::from(match view.signal {
+                Signal::Spans => view.status(row) == Some(StatusCode::ERROR),
+                Signal::Logs => view.severity(row) >= Severity::ERROR,
+            });
+        }
+    }
+
+    fn finish(&mut self) -> usize {
+        self.counts.capacity() * size_of::<((UnixNanos, i32), [u64; 2])>()
+    }
+}
+
 /// Counts records by time and duration.
-pub(crate) struct Tally {
+struct Tally {
     buckets: TimeBuckets,
     /// Records and failed ones by bucket of time.
     bands: BTreeMap<i32, [Vec<u64>; 2]>,
 }
 
 impl Tally {
-    pub(crate) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
-        let TimeBuckets { first, width_ns, count } = self.buckets;
-        let durations = DurationReader::new(view);
-        for row in rows.iter().map(|row| *row as usize) {
-            let bucket = (view.time(row).0.saturating_sub(first.0) / width_ns.max(1)) as usize;
-            let band = band_of(durations.get(row).unwrap_or(0));
-            let [counts, errors] =
-                self.bands.entry(band).or_insert_with(|| [vec![0; count], vec![0; count]]);
-            let bucket = bucket.min(count - 1);
-            counts[bucket] += 1;
-            errors[bucket] += u64::from(match view.signal {
-                Signal::Spans => view.status(row) == Some(StatusCode::ERROR),
-                Signal::Logs => view.severity(row) >= Severity::ERROR,
-            });
+    fn add(&mut self, cells: &Cells) {
+        let empty = || [vec![0; self.buckets.count], vec![0; self.buckets.count]];
+        for ((start, band), [count, failed]) in &cells.counts {
+            let bucket = self.buckets.of(*start);
+            let [counts, errors] = self.bands.entry(*band).or_insert_with(empty);
+            counts[bucket] += count;
+            errors[bucket] += failed;
         }
     }
 
@@ -170,7 +222,9 @@ mod tests {
         };
         let plan = Plan::of(&request, Predicate::All, None).expect("a plan");
         let mut tally = plan.tally();
-        tally.add(&RecordsView::new(Signal::Spans, &spans.finish()), &[0, 1, 2]);
+        let mut cells = Cells { grid: Grid::of(tally.buckets), counts: HashMap::default() };
+        cells.add(&RecordsView::new(Signal::Spans, &spans.finish()), &[0, 1, 2]);
+        tally.add(&cells);
         let answer = plan.answer(tally, &Coverage::default());
         assert_eq!((answer.interval_ns, answer.buckets), (10, 3));
         assert_eq!(
