@@ -1,11 +1,11 @@
 """Loads records into needle, DuckDB and ClickHouse, asks them, and reads their CPU time."""
 
 import http.client
+import itertools
 import json
 import subprocess
 import time
 import urllib.parse
-from collections.abc import Iterable
 from pathlib import Path
 
 import chdb.session
@@ -40,9 +40,12 @@ class Needle:
             if response.status != 503:
                 raise RuntimeError(f"{path}: {answer!r}")
 
-    def load(self, path: str, content_type: str, bodies: Iterable[bytes]) -> None:
-        for body in bodies:
-            self.request(path, body, content_type)
+    def send_lines(self, lines: Path) -> None:
+        with lines.open("rb") as file:
+            while body := b"".join(itertools.islice(file, 1_000)):
+                self.request("/api/v1/logs", body, "application/x-ndjson")
+
+    def merge(self) -> None:
         self.request("/api/v1/admin/flush?merge=true", b"")
         self.connection.close()
 
@@ -54,13 +57,13 @@ class Needle:
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return int(status.split("VmHWM:")[1].split()[0]) * 1024
 
-    def ask(self, query: str) -> Rows:
+    def ask(self, query: str, **times: str) -> Rows:
         if not query:
             return [[self.request("/healthz")]]
-        text = urllib.parse.quote(query)
+        text = urllib.parse.urlencode({"q": query, **times})
         if "|" in query:
-            return json.loads(self.request(f"/api/v1/aggregate?q={text}"))["rows"]
-        records = json.loads(self.request(f"/api/v1/search?limit=100&q={text}"))["records"]
+            return json.loads(self.request(f"/api/v1/aggregate?{text}"))["rows"]
+        records = json.loads(self.request(f"/api/v1/search?limit=100&{text}"))["records"]
         return [[record["body"]] for record in records]
 
 
@@ -101,13 +104,24 @@ class ClickHouse:
         self.session.query("set use_query_condition_cache = 0")
         self.session.query("set output_format_json_quote_64bit_integers = 0")
 
-    def load(self, lines: Path, types: dict[str, str], repeating: list[str]) -> None:
+    def create(self, duck: DuckDb) -> None:
+        """Creates the table with the columns that DuckDB has found."""
+        types = duck.types()
+        few = 'select count(distinct "{}") < 10000 from logs'
+        texts = (name for name, kind in types.items() if kind == "VARCHAR")
+        repeating = [name for name in texts if duck.ask(few.format(name))[0][0]]
+
         own = {"TIMESTAMP": "DateTime64(9)", "BIGINT": "Int64", "DOUBLE": "Float64"}
         named = {name: own.get(kind, "String") for name, kind in types.items()}
         named |= dict.fromkeys(repeating, "LowCardinality(String)")
         columns = ", ".join(f'"{name}" {kind} codec(ZSTD)' for name, kind in named.items())
         self.session.query(f"create table logs ({columns}) engine MergeTree order by timestamp")
+
+    def insert(self, lines: Path) -> None:
         self.session.query(f"insert into logs from infile '{lines}' format JSONEachRow")
+
+    def load(self, lines: Path) -> None:
+        self.insert(lines)
         self.session.query("optimize table logs final")
 
     def size(self) -> int:
@@ -117,3 +131,6 @@ class ClickHouse:
     def ask(self, query: str) -> Rows:
         answer = self.session.query(query or "select 1", "JSONCompactEachRow")
         return [json.loads(line) for line in answer.bytes().splitlines()]
+
+
+Engine = Needle | DuckDb | ClickHouse

@@ -3,19 +3,19 @@
 Usage: main.py PROGRAM FOLDER_OF_OTLP_REQUESTS WIDE_LINES SEED. Exits with 1 if answers differ.
 """
 
-import itertools
 import statistics
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import board
 import duckdb
 import wide
-from engines import ClickHouse, DuckDb, Needle, Rows
+from engines import ClickHouse, DuckDb, Engine, Needle
+from table import cpu_of, print_row, values
 
-Engine = Needle | DuckDb | ClickHouse
 REPETITIONS = 7
 
 
@@ -54,7 +54,9 @@ def questions(names: Names, duck: DuckDb) -> dict[str, list[str]]:
         "one user": both(f"{names.user}:{user}", newest.format(f"\"{names.user}\" = '{user}'")),
         "newest 100 of a service": both("service:checkout", newest.format("service = 'checkout'")),
         "rare word": word(names.rare_word, newest, names.rare_word),
-        "count of a common word": word("request | count()", count.format("where {}"), "request"),
+        "count of a common word": word(
+            "body:request | count()", count.format("where {}"), "request"
+        ),
         "errors by service": both(
             "level>=error | count() by service", count.format(f"{errors} group by service")
         ),
@@ -71,12 +73,6 @@ def questions(names: Names, duck: DuckDb) -> dict[str, list[str]]:
     }
 
 
-def cpu_of(engine: Engine, work: Callable[[], object]) -> float:
-    before = engine.cpu()
-    work()
-    return engine.cpu() - before
-
-
 def cost(engine: Engine, query: str) -> float:
     """The median CPU time of a query, less that of an empty one, in milliseconds."""
 
@@ -87,23 +83,12 @@ def cost(engine: Engine, query: str) -> float:
     return max(median(query) - median(""), 1e-6) * 1e3
 
 
-def values(rows: Rows, column: int) -> list[str]:
-    return sorted(str(row[column]).removesuffix(".0") for row in rows if row[column])
-
-
-def print_row(name: str, figures: list[float]) -> None:
-    ratios = [f"{figures[0] / other:.2f}" for other in figures[1:]]
-    print("|", " | ".join([name, *(f"{figure:.1f}" for figure in figures), *ratios]), "|")
-
-
 def compare(title: str, needle: Needle, lines: Path, names: Names) -> bool:
     """Prints the table for records that needle has loaded. Returns whether all answers agree."""
     duck, click = DuckDb(lines.parent), ClickHouse(lines.parent)
     loads = [needle.cpu(), cpu_of(duck, lambda: duck.load(lines))]
-    types, few = duck.types(), 'select count(distinct "{}") < 10000 from logs'
-    texts = (name for name, kind in types.items() if kind == "VARCHAR")
-    repeating = [name for name in texts if duck.ask(few.format(name))[0][0]]
-    loads.append(cpu_of(click, lambda: click.load(lines, types, repeating)))
+    click.create(duck)
+    loads.append(cpu_of(click, lambda: click.load(lines)))
     engines: list[Engine] = [needle, duck, click]
     records = int(str(duck.ask("select count(*) from logs")[0][0]))
     print(f"\n{records} {title}, {lines.stat().st_size // records} bytes of JSON each.")
@@ -123,8 +108,9 @@ def compare(title: str, needle: Needle, lines: Path, names: Names) -> bool:
 
 
 def of_otlp(needle: Needle, lines: Path) -> bool:
-    requests = sorted(Path(sys.argv[2]).iterdir())
-    needle.load("/v1/logs", "application/x-protobuf", map(Path.read_bytes, requests))
+    for request in sorted(Path(sys.argv[2]).iterdir()):
+        needle.request("/v1/logs", request.read_bytes(), "application/x-protobuf")
+    needle.merge()
     # The others do not read OTLP, so they get the columns of the shards as JSON lines.
     duckdb.sql(f"""copy (select timestamp::timestamp as timestamp, service_name as service,
         lower(severity_text) as level, body as message, lower(hex(trace_id)) as trace_id,
@@ -136,18 +122,22 @@ def of_otlp(needle: Needle, lines: Path) -> bool:
     return compare("logs of `make bench`", needle, lines, names)
 
 
-def of_wide_lines(needle: Needle, lines: Path) -> bool:
+def write_wide_lines(lines: Path) -> None:
     with lines.open("w") as file:
         file.writelines(wide.lines(int(sys.argv[3]), int(sys.argv[4])))
 
-    def bodies() -> Iterator[bytes]:
-        with lines.open("rb") as file:
-            while body := b"".join(itertools.islice(file, 1_000)):
-                yield body
 
-    needle.load("/api/v1/logs", "application/x-ndjson", bodies())
+def of_wide_lines(needle: Needle, lines: Path) -> bool:
+    write_wide_lines(lines)
+    needle.send_lines(lines)
+    needle.merge()
     names = Names("route", "http_code", "user_id", "bytes_sent", "deadlock")
     return compare("wide JSON lines", needle, lines, names)
+
+
+def of_board(needle: Needle, lines: Path) -> bool:
+    write_wide_lines(lines)
+    return board.compare(needle, lines)
 
 
 def run(measure: Callable[[Needle, Path], bool]) -> bool:
@@ -161,4 +151,4 @@ def run(measure: Callable[[Needle, Path], bool]) -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(not all([run(of_otlp), run(of_wide_lines)]))
+    sys.exit(not all([run(of_otlp), run(of_wide_lines), run(of_board)]))

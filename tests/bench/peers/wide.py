@@ -7,6 +7,8 @@ from datetime import UTC, datetime, timedelta
 
 SOURCES = 5_000
 BEGIN = datetime(2026, 3, 1, tzinfo=UTC)
+# The time between two lines.
+INTERVAL = timedelta(milliseconds=2)
 SERVICES = ["checkout", *(f"service-{number}" for number in range(29))]
 THINGS = ["order", "cart", "user", "invoice", "product", "review", "coupon", "shipment"]
 MESSAGES = [
@@ -71,7 +73,7 @@ def lines(count: int, seed: int) -> Iterator[str]:
         message = chance.choice(MESSAGES).format(
             thing=thing, number=chance.randrange(100_000), small=chance.randrange(32)
         )
-        time = BEGIN + timedelta(microseconds=number * 2_000 + chance.randrange(2_000))
+        time = BEGIN + number * INTERVAL + timedelta(microseconds=chance.randrange(2_000))
         line = {
             "timestamp": time.isoformat(timespec="microseconds"),
             "level": "error" if failed else "info",
