@@ -61,12 +61,12 @@ pub(crate) const BULK_DENSE_RECORDS_PER_SEED: usize = if cfg!(test) { 3 } else {
 pub(crate) const BULK_JOURNEY_RECORDS: usize = if cfg!(test) { 2 } else { 12 };
 /// Appearances of processes that are kept while the neighbors of many journeys are searched.
 pub(crate) const BULK_APPEARANCES_MAX: usize = 1 << 18;
-/// From so many seeds on, a count of journeys joins the id groups of segments, if these have at
-/// most so many records for each seed.
+/// From so many seeds on, a count of journeys joins the id groups of segments.
 pub(crate) const JOINED_SEEDS_MIN: u64 = if cfg!(test) { 16 } else { 1_024 };
-pub(crate) const JOINED_RECORDS_PER_SEED: u64 = 1_024;
+/// The id groups of so many records cost about as much as following the ids of one journey.
+pub(crate) const JOINED_RECORDS_PER_JOURNEY: u64 = 1_024;
 /// It joins those of the time range, and of so long before and after it.
-pub(crate) const JOINED_MARGIN_NS: i64 = 3_600_000_000_000;
+pub(crate) const JOINED_MARGIN_NS: i64 = if cfg!(test) { 100_000_000 } else { 600_000_000_000 };
 /// It follows the ids of at most so many other seeds. With more, it follows those of all.
 pub(crate) const JOINED_OTHER_SEEDS_MAX: usize = if cfg!(test) { 200 } else { 1 << 18 };
 /// A rollup stores its id groups if their hashes take at most this fraction of its bytes.

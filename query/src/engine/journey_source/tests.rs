@@ -413,7 +413,8 @@ fn an_attribute_journey_id_keeps_its_name_in_sql() {
 /// Returns the number of journeys that id groups have told.
 fn assert_id_groups_give_the_journeys_of_their_ids(seed: u64) -> usize {
     let mut records = requests(seed, 60);
-    let all = context(&TestStore::of_records(&records), false);
+    let with_partial_ids = TestStore::of_records(&records);
+    let all = context(&with_partial_ids, false);
     assert!(bulk::JourneysById::around(&all, (None, None), 1_000).unwrap().is_none());
     records.retain(|record| !has_partial_id(record));
     let store = TestStore::joining(true);
@@ -455,4 +456,31 @@ fn id_groups_give_the_journeys_of_their_ids() {
     let first = campaign::number("SEED").unwrap_or(0);
     let seeds = first..first + campaign::number("CASES").unwrap_or(7);
     assert!(seeds.map(assert_id_groups_give_the_journeys_of_their_ids).sum::<usize>() > 50);
+}
+
+#[test]
+fn records_long_after_the_range_link_ids_and_make_hubs_for_a_count() {
+    let id = |kind: &str, number: i64| format!("{kind}-7f3a9c1e{number:04}");
+    let later = 7_200_000;
+    let mut shop = Shop::default();
+    for number in 0..20 {
+        // One request has two ids. Only a late record has both.
+        shop.log("web", number, "ordered").request(&id("order", number));
+        shop.log("mailer", number, "sent").request(&id("mail", number));
+        shop.log("audit", later, "both").request(&id("order", number)).request(&id("mail", number));
+    }
+    for number in 0..70 {
+        // Three requests in the range share an id, which the later ones make a hub.
+        let time = if number < 3 { number } else { later + number };
+        shop.log("web", time, "loaded").request(&id("page", number)).request(&id("load", 0));
+    }
+    let store = TestStore::of_records(&shop.records);
+    let context = context(&store, false);
+
+    let seeds = seeds("", Some((0, 1_000)));
+    let range = (seeds.start, seeds.end);
+    assert!(bulk::JourneysById::around(&context, range, 43).unwrap().is_some());
+    let served_by_spans = crate::services::requests::served_by_spans;
+    let counts = crate::journey::background::count(&context, &seeds, served_by_spans).unwrap();
+    assert_eq!(counts.requests + counts.background, 23);
 }

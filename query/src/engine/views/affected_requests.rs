@@ -13,7 +13,6 @@ use super::error_tally::JourneyError;
 use crate::engine::context::QueryContext;
 use crate::journey::background::KindFilter;
 use crate::journey::bulk::JourneysById;
-use crate::limits::JOINED_MARGIN_NS;
 use crate::response::JourneyKind;
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{COLUMNS, Occurrence, hash_of};
@@ -21,6 +20,8 @@ use crate::services::requests::{of_services, served_by_spans, served_spans};
 
 /// So many journeys are looked up at once. More are first narrowed.
 const LOOKUPS_FEW: usize = 128;
+/// The narrowing finds the jobs that began at most so long before the time range.
+const JOB_NS_MAX: i64 = 3_600_000_000_000;
 
 type Hashes = HashSet<u64, ahash::RandomState>;
 type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
@@ -185,7 +186,7 @@ fn narrow_requests(
         return Ok(());
     }
     let cancelled = context.cancelled();
-    let earlier = start.map(|start| start.saturating_add_signed(-JOINED_MARGIN_NS));
+    let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
     let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
     let with_spans = served_by_spans(&reader, &local_services(candidates, false))?;
     candidates.retain(|it| it.is_local && with_spans.contains(it.service));
@@ -210,7 +211,7 @@ fn narrow_traces(
         ]);
         let wanted: Hashes = candidates.iter().map(|it| it.error.hash).collect();
         let cancelled = context.cancelled();
-        let earlier = start.map(|start| start.saturating_add_signed(-JOINED_MARGIN_NS));
+        let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
         let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
         reader.scan(&is_unserved_root, &COLUMNS, None, &mut |view, rows| {
             let hashes = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);

@@ -9,17 +9,19 @@ use needle_storage::model::{CanonicalId, IdHash, RecordsView, UnixNanos, column}
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use super::id_groups::{self, Joiner};
+use super::id_groups::{self, IdGroups, Joiner};
 use super::reader::BulkReader;
 use super::unserved::Unserved;
-use crate::limits::{JOINED_MARGIN_NS, JOINED_RECORDS_PER_SEED, JOINED_SEEDS_MIN};
+use crate::limits::{
+    BULK_JOURNEY_RECORDS, JOINED_MARGIN_NS, JOINED_RECORDS_PER_JOURNEY, JOINED_SEEDS_MIN,
+};
 use crate::rollups::reader::Reader;
 
 /// The journeys of the ids around a time range.
 pub(crate) struct JourneysById {
     joiner: Joiner,
     services: Vec<Arc<str>>,
-    /// What could not be read.
+    /// What could not be read, and the shards around the time range.
     pub(crate) coverage: Coverage,
 }
 
@@ -44,26 +46,34 @@ impl JourneysById {
         if seeds < JOINED_SEEDS_MIN || read.until() < snapshot.next_record_id() {
             return Ok(None);
         }
-        let (records, _) = snapshot.count(&Predicate::All, start, end, &|| read.is_cancelled())?;
-        if records > seeds.saturating_mul(JOINED_RECORDS_PER_SEED) {
+
+        // The groups of all records are read, however short the range is.
+        let count = |start, end| {
+            snapshot.count(&Predicate::All, start, end, &|| read.is_cancelled()).map(|it| it.0)
+        };
+        let journeys = seeds.min(count(start, end)? / BULK_JOURNEY_RECORDS as u64);
+        if count(None, None)? > journeys.saturating_mul(JOINED_RECORDS_PER_JOURNEY) {
             return Ok(None);
         }
 
-        let bytes_max = read.graph_bytes_max();
-        let gives_up = Cell::new(false);
-        let stops = || gives_up.get() || read.is_cancelled();
-        let reader = Reader::new(snapshot, &stops, (start, end));
         let mut joiner = Joiner::default();
-        let outcome = id_groups::read(&reader, &Predicate::All, &mut |groups| {
-            joiner.add_all(groups);
-            gives_up.set(joiner.has_partial_ids || joiner.bytes() > bytes_max);
-        });
-        if gives_up.get() {
+        let Some(mut coverage) = add_groups(read, (start, end), &mut joiner, Joiner::add_all)?
+        else {
             return Ok(None);
+        };
+
+        // A record at any other time can link two ids, or make one a hub.
+        let before = start.map(|start| (None, Some(start)));
+        let after = end.map(|end| (Some(end), None));
+        for range in before.into_iter().chain(after) {
+            let Some(other) = add_groups(read, range, &mut joiner, Joiner::mark_shared)? else {
+                return Ok(None);
+            };
+            coverage.add_failures(other.failures);
         }
-        outcome?;
+
         let services = joiner.services.iter().map(|name| name.as_str().into()).collect();
-        Ok(Some(JourneysById { joiner, services, coverage: reader.coverage() }))
+        Ok(Some(JourneysById { joiner, services, coverage }))
     }
 
     /// The journey that an id opens. None if its ids have to be followed.
@@ -129,6 +139,27 @@ impl JourneysById {
             Seeds { predicate, start: None, end: None }
         }))
     }
+}
+
+/// Passes the id groups between two times to a joiner. None if it can then tell no journeys.
+fn add_groups(
+    read: &impl BulkReader,
+    range: (Option<UnixNanos>, Option<UnixNanos>),
+    joiner: &mut Joiner,
+    add: fn(&mut Joiner, &IdGroups),
+) -> Result<Option<Coverage>, ReadError> {
+    let bytes_max = read.graph_bytes_max();
+    let gives_up = Cell::new(false);
+    let stops = || gives_up.get() || read.is_cancelled();
+    let reader = Reader::new(read.snapshot(), &stops, range);
+    let outcome = id_groups::read(&reader, &Predicate::All, &mut |groups| {
+        add(joiner, groups);
+        gives_up.set(joiner.has_partial_ids || joiner.bytes() > bytes_max);
+    });
+    if gives_up.get() {
+        return Ok(None);
+    }
+    outcome.map(|()| Some(reader.coverage()))
 }
 
 fn opening_hash(view: &RecordsView<'_>, row: usize) -> Option<IdHash> {

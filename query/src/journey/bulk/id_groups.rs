@@ -91,6 +91,16 @@ impl Joiner {
         }
     }
 
+    /// Makes each group odd that shares an id with records which are not joined.
+    pub(super) fn mark_shared(&mut self, other: &IdGroups) {
+        self.has_partial_ids |= other.has_partial_ids;
+        for hash in other.iter().flat_map(|(_, hashes)| hashes) {
+            if let Some((number, _)) = self.group_of(hash) {
+                self.groups[number as usize].1.is_odd = true;
+            }
+        }
+    }
+
     /// Adds records that have at least one id.
     fn add(&mut self, hashes: impl Iterator<Item = IdHash>, roles: Roles, is_odd: bool) {
         // A new group is kept only if none of the ids has one.

@@ -45,7 +45,7 @@ impl RunningScan {
         self.hand_over(rows);
     }
 
-    /// Notes that it no longer has to read some rows.
+    /// Notes that another scan reads some of its rows.
     pub(super) fn hand_over(&self, rows: u64) {
         self.set_unread(self.unread.get().saturating_sub(rows));
     }
