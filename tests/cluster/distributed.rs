@@ -11,6 +11,7 @@ use crate::records::lines;
 
 const DISTRIBUTED: &str = "needle_cluster_distributed_queries_total";
 const REPEATED: &str = "needle_cluster_repeated_queries_total";
+const REUSED: &str = "needle_storage_partial_results_reused_total";
 const PARTS: &str = "needle_cluster_scan_parts_total";
 const FAILED_PARTS: &str = "needle_cluster_failed_scan_parts_total";
 
@@ -82,6 +83,52 @@ fn several_nodes_compute_the_answers_of_one_machine() {
         );
     }
     assert_eq!([DISTRIBUTED, REPEATED].map(|name| asked.metric(name)), [11, 0]);
+}
+
+#[test]
+fn each_node_reuses_its_partial_results_of_a_repeated_plan() {
+    let (cluster, one) = filled();
+    let nodes = [(); 2].map(|()| query_node(&cluster));
+    let asked = &nodes[0];
+    nodes[1].search("time<2000-01-01");
+    // The last one skips each value, and has to say so each time.
+    let queries = [
+        ("* | p90(ms), last(ms), distinct(ms) by service, level", true),
+        ("* | set v = ms * 2 | stddev(v), count() every 5m", true),
+        ("* | set v = service * 2 | sum(v), count() by service, level", false),
+    ];
+    let assert_answer = |query| {
+        let parameters = [("q", query)];
+        let answer = asked.get("/api/v1/aggregate", &parameters).expect(200);
+        let expected = one.get("/api/v1/aggregate", &parameters).expect(200);
+        assert_eq!(rounded(&answer["rows"]), rounded(&expected["rows"]), "{query}");
+        assert_eq!(answer["notes"], expected["notes"], "{query}");
+    };
+    for (query, is_reused) in queries {
+        assert_answer(query);
+        let before = nodes.each_ref().map(|node| node.metric(REUSED));
+        let distributed = asked.metric(DISTRIBUTED);
+        assert_answer(query);
+        if is_reused {
+            assert_eq!(asked.metric(DISTRIBUTED), distributed + 1, "{query}");
+            assert!(nodes.iter().zip(before).all(|(node, it)| node.metric(REUSED) > it), "{query}");
+        }
+    }
+
+    for url in [one.url(), nodes[1].url()] {
+        request("DELETE", &format!("{url}/api/v1/records?id=order-8")).expect(200);
+    }
+    queries.into_iter().for_each(|(query, _)| assert_answer(query));
+    assert_eq!(asked.metric(REPEATED), 0, "{}", asked.process.stderr());
+}
+
+/// Rows whose doubles do not depend on the order in which they were added.
+fn rounded(value: &Value) -> Value {
+    match value {
+        Value::Array(values) => values.iter().map(rounded).collect(),
+        Value::Number(number) => json!(number.as_f64().map(|it| format!("{it:.6}"))),
+        other => other.clone(),
+    }
 }
 
 /// Routes whose scans are shared, with their parameters.

@@ -17,7 +17,7 @@ use datafusion_distributed::{
     ChannelResolver, DesiredTaskCountEvent, DesiredTaskCountEventResponse, DistributedExt as _,
     DistributedLeafExec, RouteTasksEvent, RouteTasksEventResponse, ScaleUpLeafNodeEvent,
     ScaleUpLeafNodeEventResponse, SessionStateBuilderExt as _, Worker, WorkerChannel,
-    WorkerQueryContext, WorkerResolver,
+    WorkerPlanRewriteEvent, WorkerPlanRewriteEventResponse, WorkerQueryContext, WorkerResolver,
 };
 use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConverterExtension};
 use needle_storage::{PeerCertificates, PeerPem, PeerSettings, Snapshot, Store};
@@ -30,6 +30,7 @@ use url::Url;
 
 use crate::live_values::LiveValues;
 use crate::memory::PlanMemory;
+use crate::partial_states::with_cached_states;
 use crate::session;
 use crate::table_provider::{RecordsExec, ScanTask};
 
@@ -67,6 +68,7 @@ impl QueryPeers {
         let own_memory = memory.clone();
         let worker = Worker::from_session_builder(move |context: WorkerQueryContext| {
             let mut builder = context.builder.with_distributed_user_codec(codec.clone());
+            builder.set_distributed_worker_plan_rewrite_handler(task_with_cached_states);
             add_functions(&mut builder);
             let options = builder.config().get_or_insert_default().options_mut();
             options.extensions.insert(LiveValues::new(own_memory.clone()));
@@ -163,6 +165,17 @@ impl QueryPeers {
         self.failures.inc();
         self.store.check_query_nodes();
     }
+}
+
+/// Lets a task use the partial results of its node.
+///
+/// The docs of `with_distributed_worker_plan_rewrite_handler` ask for a plan with the same
+/// operators. The crate needs that only to match their metrics, and we collect none
+/// (`impl_coordinator_channel.rs`). The columns and the number of partitions stay the same.
+fn task_with_cached_states(
+    task: WorkerPlanRewriteEvent<'_>,
+) -> Result<WorkerPlanRewriteEventResponse> {
+    with_cached_states(task.plan).map(WorkerPlanRewriteEventResponse::new)
 }
 
 /// The addresses of the nodes of one query.

@@ -22,7 +22,7 @@ use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
-use datafusion::physical_plan::{ExecutionPlan, execute_stream};
+use datafusion::physical_plan::{EmptyRecordBatchStream, ExecutionPlan, execute_stream};
 use datafusion_proto::bytes::physical_plan_to_bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use needle_storage::{Coverage, ScanBySegment, UnreadPart};
@@ -91,7 +91,12 @@ fn from_cached_states(aggregate: &AggregateExec) -> Result<Option<Plan>> {
         source: source.clone(),
         parts: Mutex::new(Some(parts)),
     };
-    let states = StreamingTableExec::try_new(schema, vec![Arc::new(first)], None, [], false, None)?;
+
+    // The coordinator of a cluster asks a task for each partition that it has planned.
+    let mut partitions: Vec<Arc<dyn PartitionStream>> = vec![Arc::new(first)];
+    let planned = aggregate.properties().output_partitioning().partition_count();
+    partitions.resize(planned, Arc::new(NoStates(schema.clone())));
+    let states = StreamingTableExec::try_new(schema, partitions, None, [], false, None)?;
     match aggregate.mode() {
         AggregateMode::Partial => Ok(Some(Arc::new(states))),
         _ => stage(AggregateMode::Final, groups.as_final(), Arc::new(states)).map(Some),
@@ -168,6 +173,20 @@ impl PartitionStream for FirstStage {
         let computed = stream::iter(unread).map(run).try_flatten_unordered(scan_threads());
         let states = stream::iter(known).chain(computed);
         Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), states))
+    }
+}
+
+/// A further partition of the first stage.
+#[derive(Debug)]
+struct NoStates(SchemaRef);
+
+impl PartitionStream for NoStates {
+    fn schema(&self) -> &SchemaRef {
+        &self.0
+    }
+
+    fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
+        Box::pin(EmptyRecordBatchStream::new(self.0.clone()))
     }
 }
 

@@ -298,7 +298,7 @@ pub(crate) struct RecordsExec {
 }
 
 /// Which records of the query's snapshot a scan reads.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum ScanScope {
     Whole,
     /// The part of this node.
@@ -348,16 +348,19 @@ impl RecordsExec {
         }
     }
 
-    /// What it reads, if that is all matching records of the store of this process.
+    /// What it reads, if that is all matching records of a snapshot of this process.
     pub(crate) fn whole_scan(&self) -> Option<(&QuerySource, &TableScan)> {
-        let is_whole = matches!(self.scope, ScanScope::Whole) && self.limit.is_none();
-        (is_whole && self.source.server.is_none()).then_some((&self.source, &self.scan))
+        let is_here =
+            !matches!(self.scope, ScanScope::RemotePart(_)) && self.source.server.is_none();
+        (is_here && self.limit.is_none()).then_some((&self.source, &self.scan))
     }
 
     /// The same scan of other records.
     pub(crate) fn of_source(&self, source: QuerySource) -> RecordsExec {
         let shares = shares_of(&source);
-        RecordsExec::new(source, self.scan.as_ref().clone(), self.schema.clone(), None, shares)
+        let scan = self.scan.as_ref().clone();
+        let scope = self.scope.clone();
+        RecordsExec { scope, ..RecordsExec::new(source, scan, self.schema.clone(), None, shares) }
     }
 
     /// The number of records in the shards that it may read.
@@ -367,13 +370,14 @@ impl RecordsExec {
 
     /// One scan for each node. The first is for this node, and also reads the records in memory.
     pub(crate) fn split(&self, nodes: &[&str]) -> Vec<Arc<dyn ExecutionPlan>> {
-        let QuerySource { snapshot, cancelled, .. } = &self.source;
+        let QuerySource { snapshot, cancelled, skips, .. } = &self.source;
         let scans =
             snapshot.split(&self.scan, nodes).into_iter().enumerate().map(|(node, part)| {
-                let source = QuerySource::new(
-                    Arc::new(snapshot.with_part(part.clone(), node == 0)),
-                    cancelled.clone(),
-                );
+                let records = Arc::new(snapshot.with_part(part.clone(), node == 0));
+                let source = QuerySource {
+                    skips: skips.clone(),
+                    ..QuerySource::new(records, cancelled.clone())
+                };
                 let scope =
                     if node == 0 { ScanScope::OwnPart } else { ScanScope::RemotePart(part) };
                 let (scan, schema) = (self.scan.as_ref().clone(), self.schema.clone());
