@@ -30,6 +30,7 @@ mod check;
 mod flush_groups;
 mod group_pages;
 mod header;
+mod keys_by_shard;
 mod merge;
 pub(crate) mod metered;
 mod policy;
@@ -38,7 +39,6 @@ mod run;
 mod run_store;
 mod runs;
 mod tables;
-mod terms_by_shard;
 #[cfg(test)]
 pub(crate) mod tests;
 mod walk;
@@ -57,6 +57,7 @@ use block::{Entry, EntryEncoding, KEY_BITS};
 pub(crate) use check::VerifiedRuns;
 use flush_groups::FlushGroups;
 pub(crate) use header::VERSION as RUN_VERSION;
+pub(crate) use keys_by_shard::KeysByShard;
 pub(crate) use merge::MergeContext;
 pub(crate) use metered::{MeteredIdIndex, ShardKeys, keys_of};
 pub(crate) use policy::IndexTask;
@@ -66,7 +67,6 @@ use run::Run;
 use run_store::{RunFiles, RunStore};
 pub(crate) use run_store::{run_file, run_of};
 use runs::{Runs, WholeRun};
-pub(crate) use terms_by_shard::TermsByShard;
 use write::{NewRun, RunWriter};
 
 /// The sizes of runs. Only tests have others than [`Limits::DEFAULT`].

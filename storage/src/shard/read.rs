@@ -35,7 +35,8 @@ use super::{
 use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
 use crate::model::id_terms::IdMatcher;
 use crate::model::{
-    IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key, is_plain_text,
+    IdHash, IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key,
+    is_plain_text,
 };
 use crate::predicate::{Predicate, RequiredColumns, TextTest, for_each_text};
 pub(crate) use projection::Projection;
@@ -336,7 +337,8 @@ impl ShardReader {
     /// Rows that have one of the ids. The columns of the candidates are read, or of all rows if the
     /// index is damaged.
     pub(crate) fn rows_with(&self, terms: &[IdTerm]) -> Result<RowRanges, ShardError> {
-        let candidates = self.rows_that_may_have(terms);
+        let candidates =
+            self.rows_that_may_have(&Vec::from_iter(terms.iter().flat_map(IdTerm::keys)));
         let wanted = IdMatcher::new(terms);
         let mut rows = Vec::new();
         self.read(
@@ -350,18 +352,21 @@ impl ShardReader {
         Ok(RowRanges::of_rows(rows))
     }
 
-    /// Rows that may have one of the ids, judging by the index.
-    pub(crate) fn rows_that_may_have(&self, terms: &[IdTerm]) -> RowRanges {
-        self.among_all(self.id_candidates(terms).unwrap_or_else(|error| {
+    /// Rows that may have an id with one of the keys, judging by the index.
+    pub(crate) fn rows_that_may_have(&self, keys: &[IdHash]) -> RowRanges {
+        self.among_all(self.id_candidates(keys.iter().copied()).unwrap_or_else(|error| {
             self.warn_of_index(&error);
             Candidates::All
         }))
     }
 
-    /// The candidates for these ids.
-    pub(super) fn id_candidates(&self, terms: &[IdTerm]) -> Result<Candidates, ShardError> {
+    /// The candidates for the ids with these keys.
+    pub(super) fn id_candidates(
+        &self,
+        keys: impl Iterator<Item = IdHash>,
+    ) -> Result<Candidates, ShardError> {
         match &self.index {
-            Index::Open(index) => index.rows_with(terms),
+            Index::Open(index) => index.rows_with(keys),
             Index::Damaged(_) | Index::Older => Ok(Candidates::All),
         }
     }

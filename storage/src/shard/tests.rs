@@ -135,7 +135,7 @@ fn with_a_damaged_index_columns_are_scanned() {
     }
     block_on(objects.put(&path, damaged.into())).unwrap();
     let term = CanonicalId::of("request-77").unwrap().term();
-    assert!(reader.id_candidates(std::slice::from_ref(&term)).is_err());
+    assert!(reader.id_candidates(term.keys()).is_err());
     assert!(reader.rows_with(&[term]).unwrap().rows().eq(rows));
 }
 

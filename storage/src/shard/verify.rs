@@ -254,8 +254,7 @@ impl ShardScan<'_> {
         for term in terms {
             let key = format!("id\0{:x?}", term.as_bytes());
             let reader = self.reader;
-            let found =
-                self.remember(&key, || reader.id_candidates(std::slice::from_ref(&term)))?;
+            let found = self.remember(&key, || reader.id_candidates(term.keys()))?;
             if !contains(found, row) {
                 self.miss(row, "an id");
             }

@@ -30,7 +30,7 @@ use super::summary::SUMMARY_FILE;
 use super::word_terms::{LONGER_NUMBERS, is_number, may_be_in_number, truncated};
 use crate::model::conventions::PATH;
 use crate::model::{
-    IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
+    IdHash, IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
 use crate::predicate::{
     Comparison, Field, FieldTest, Literal, Predicate, TextTest, json_holds, resource_test_holds,
@@ -178,9 +178,12 @@ impl ShardIndex {
     }
 
     /// Rows that may have one of the ids.
-    pub(super) fn rows_with(&self, terms: &[IdTerm]) -> Result<Candidates, ShardError> {
+    pub(super) fn rows_with(
+        &self,
+        keys: impl Iterator<Item = IdHash>,
+    ) -> Result<Candidates, ShardError> {
         let mut ranges = Vec::new();
-        for key in terms.iter().flat_map(IdTerm::keys) {
+        for key in keys {
             match self.find_among(Fingerprint::of_id(key), true)? {
                 Candidates::All => return Ok(Candidates::All),
                 Candidates::Rows(rows) => ranges.extend_from_slice(rows.ranges()),
@@ -285,7 +288,7 @@ impl ShardIndex {
                 Candidates::All if self.cover.keys => self.narrow_by_keys(field, test),
                 rows => Ok(rows),
             },
-            Predicate::Id(test) => self.rows_with(&test.terms()),
+            Predicate::Id(test) => self.rows_with(test.terms().iter().flat_map(IdTerm::keys)),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::All
             | Predicate::Not(_)

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::id_index::{TermsByShard, keys_of};
+use crate::id_index::{KeysByShard, keys_of};
 use crate::memtable::Extent;
 use crate::model::record_place::{RecordPlace, RecordSource};
-use crate::model::{IdTerm, Record, RecordsView, UnixNanos};
+use crate::model::{IdHash, IdTerm, Record, RecordsView, UnixNanos};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::column_scan::ColumnScan;
 use crate::read::snapshot::scan::batch::Selection;
@@ -52,8 +52,8 @@ impl IdScan<'_> {
     }
 }
 
-fn prefers_index(terms: &[IdTerm], rows: u64) -> bool {
-    terms.len() as u64 * ROWS_PER_LOOKUP < rows
+fn prefers_index(ids: usize, rows: u64) -> bool {
+    ids as u64 * ROWS_PER_LOOKUP < rows
 }
 
 /// Passes on every row between two times, with its location.
@@ -139,18 +139,16 @@ impl Snapshot {
             pass(view, &rows, (RecordSource::Memory(number), numbers), visit);
         })?;
 
-        // Each segment is searched only for the ids that the id index has found in it.
-        let candidates = self.candidates_for(look);
+        // Each segment is searched only for the keys that the id index has found in it.
+        let keys = keys_of(look.terms);
+        let candidates = self.candidates_for(look, &keys);
         let has_wanted_times = |it: &Extent| look.wants(it.time_min, it.time_max);
         let mut searched = self.segments(&candidates, has_wanted_times, &mut coverage)?;
         searched.retain(|segment| look.wants(segment.meta.time_min, segment.meta.time_max));
-        let by_shard = candidates.hits.as_ref().map(|hits| TermsByShard::new(look.terms, hits));
+        let by_shard = candidates.hits.as_ref().map(|hits| KeysByShard::new(&keys, hits));
         let find = |_: usize, reader: &ShardReader| {
-            let own = by_shard.as_ref().map(|terms| terms.of(&reader.meta));
-            self.rows_for(
-                &IdScan { terms: own.as_deref().unwrap_or(look.terms), ..look.clone() },
-                reader,
-            )
+            let own = by_shard.as_ref().and_then(|found| found.of(&reader.meta));
+            self.rows_for(look, own.as_deref().unwrap_or(&keys), reader)
         };
         self.read_segments(&searched, cancelled, &mut coverage, &find, &mut |job, rows| {
             let Segment { source, meta } = &searched[job];
@@ -169,23 +167,27 @@ impl Snapshot {
         Ok(coverage)
     }
 
-    fn candidates_for(&self, look: &IdScan<'_>) -> Candidates {
+    fn candidates_for(&self, look: &IdScan<'_>, keys: &[IdHash]) -> Candidates {
         let is_wanted = |it: &Extent| look.wants(it.time_min, it.time_max);
         let mut rows = 0;
         let has_many_rows = self.shards.select(is_wanted).any(|(_, shard)| {
             rows += shard.rows + ROWS_PER_OPEN;
-            prefers_index(look.terms, rows)
+            prefers_index(look.terms.len(), rows)
         });
-        let keys = has_many_rows.then(|| keys_of(look.terms));
-        self.candidates(keys.as_deref())
+        self.candidates(has_many_rows.then_some(keys))
     }
 
-    fn rows_for(&self, look: &IdScan<'_>, shard: &ShardReader) -> Result<RowRanges, ShardError> {
+    fn rows_for(
+        &self,
+        look: &IdScan<'_>,
+        keys: &[IdHash],
+        shard: &ShardReader,
+    ) -> Result<RowRanges, ShardError> {
         let mut rows = RowRanges::default();
         let pages = shard.pages().iter().filter(|page| look.wants(page.time_min, page.time_max));
         pages.for_each(|page| rows.push(page.rows.clone()));
-        if prefers_index(look.terms, rows.len()) {
-            rows = rows.and(&shard.rows_that_may_have(look.terms));
+        if prefers_index(keys.len().min(look.terms.len()), rows.len()) {
+            rows = rows.and(&shard.rows_that_may_have(keys));
         }
         self.hidden.visible_in_shard(shard, rows)
     }
