@@ -118,6 +118,9 @@ pub(crate) const ROLLUP_CELL_RECORDS_MIN: u64 = 8;
 /// It may have so many bytes before compression, and some more for each record.
 pub(crate) const ROLLUP_BYTES_FREE: u64 = 256 << 10;
 pub(crate) const ROLLUP_RECORD_BYTES_MAX: u64 = 8;
+/// The graph computes the rollup of a plain shard with so many spans. Smaller shards are soon
+/// merged.
+pub(crate) const COMPUTED_ROLLUP_ROWS_MIN: u64 = if cfg!(test) { 50 } else { 40_000 };
 /// Records that are grouped into requests at a time, unless more lie within one minute.
 pub(crate) const REQUEST_WINDOW_RECORDS: u64 = if cfg!(test) { 40 } else { 1 << 20 };
 /// Requests of entry spans and of ids in logs that `is:request` selects.

@@ -12,9 +12,10 @@ use needle_test_support::campaign;
 use needle_test_support::random::Random;
 
 use super::QueryEngine;
+use crate::limits::COMPUTED_ROLLUP_ROWS_MIN;
 use crate::response::{
-    AggregateRequest, CompareRequest, FacetsRequest, HistogramRequest, Scope, SearchRequest,
-    ServicesRequest,
+    AggregateRequest, CallsRequest, CompareRequest, FacetsRequest, HistogramRequest, PeerNaming,
+    Scope, SearchRequest, ServicesRequest,
 };
 use crate::tests::test_requests::{has_partial_id, requests};
 use crate::tests::test_store::{SECOND, START, TestStore, texts};
@@ -160,6 +161,8 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
     let search = SearchRequest { query: query.clone(), start, end, limit: 9, ..Default::default() };
     let compare = CompareRequest { query: query.clone(), start, end, ..Default::default() };
     let services = ServicesRequest { query, start, end, approximate: false };
+    let graph = ServicesRequest { approximate: true, ..services.clone() };
+    let calls = CallsRequest { scope: scope.clone(), target: None, limit: None };
     let names = vec!["tag".to_owned()];
     let facets = FacetsRequest { of: scope.clone(), names, ..Default::default() };
     all.extend([
@@ -168,6 +171,8 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
         format!("{:#?}", engine.search(tenant, search).await.unwrap().records),
         format!("{:#?}", engine.compare(tenant, compare).await),
         format!("{:#?}", engine.services(tenant, services).await.unwrap()),
+        format!("{:#?}", engine.graph(tenant, graph, PeerNaming::default()).await.unwrap()),
+        format!("{:#?}", engine.calls(tenant, calls).await.unwrap()),
         format!("{:#?}", engine.facets(tenant, facets).await.unwrap()),
         format!("{:#?}", engine.errors(tenant, scope.clone(), None, None).await.unwrap()),
         format!("{:#?}", engine.journey_counts(tenant, scope.clone()).await.unwrap()),
@@ -263,4 +268,37 @@ fn a_repeated_question_reuses_each_whole_segment() {
         let scans = (repeated / 3).max(1);
         assert_eq!([first, repeated, cut], [0, 3 * scans, 2 * scans], "{steps}");
     }
+}
+
+#[test]
+fn the_graph_of_plain_shards_has_the_counts_of_a_scan() {
+    let mut spans = records(0);
+    spans.retain(|record| matches!(record, Record::Span(_)));
+    spans.sort_by_key(|record| record.common().time);
+
+    // Many traces have spans in two shards. The second store has no shard, and scans all spans.
+    let stores = [(); 2].map(|()| TestStore::joining(true));
+    for (part, spans) in (0..).zip(spans.chunks(spans.len().div_ceil(3))) {
+        assert!(spans.len() as u64 >= COMPUTED_ROLLUP_ROWS_MIN);
+        stores.iter().for_each(|store| store.append_records(spans, part));
+        stores[0].flush();
+    }
+    let counts = |store: &TestStore| {
+        let engine = store.engine();
+        let tenant = Tenant::default();
+        let query = Query::parse("*").unwrap();
+        let request = ServicesRequest { query, start: None, end: None, approximate: true };
+        let graph = engine.graph(&tenant, request, PeerNaming::default());
+        let graph = store.runtime.block_on(graph).unwrap();
+        let edges = graph.edges.into_iter().map(|it| (it.caller, it.callee, it.calls, it.errors));
+        (Vec::from_iter(edges), graph.missing_parents)
+    };
+
+    let expected = counts(&stores[1]);
+    assert!(!expected.0.is_empty());
+    assert_eq!(counts(&stores[0]), expected);
+    let before = stores[0].partial_results_reused();
+    assert_eq!(counts(&stores[0]), expected);
+    let reused = stores[0].partial_results_reused() - before;
+    assert!(reused >= 3, "{reused} results were reused");
 }

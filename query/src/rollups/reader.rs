@@ -5,10 +5,16 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::{RecordsView, UnixNanos, column};
 use needle_storage::predicate::Predicate;
-use needle_storage::{ColumnScan, Coverage, ReadError, Rollup, Snapshot};
+use needle_storage::{ColumnScan, Coverage, ReadError, Rollup, RollupContent, Snapshot};
+
+use super::Slots;
+use crate::limits::COMPUTED_ROLLUP_ROWS_MIN;
 
 /// Receives some rows of a view.
 pub(crate) type Visit<'a> = dyn FnMut(&RecordsView<'_>, &[u32]) + 'a;
+
+/// Adds some files to those of a rollup.
+type WriteFiles = fn(&Reader<'_>, Slots, &mut RollupContent) -> Result<(), ReadError>;
 
 /// Scans a snapshot between two times.
 pub(crate) struct Reader<'a> {
@@ -56,6 +62,25 @@ impl<'a> Reader<'a> {
         }
         let rollups = self.snapshot.rollups(self.start, self.end, self.cancelled)?;
         Ok(self.rollups.get_or_init(|| rollups))
+    }
+
+    /// The same, and a rollup with the files of `write` for each large shard of spans that has none
+    /// yet. The store keeps these under `name`, so a repeated query does not read their spans.
+    pub(crate) fn rollups_with_computed(
+        &self,
+        name: &str,
+        write: WriteFiles,
+    ) -> Result<Vec<Rollup>, ReadError> {
+        let compute = |records: &Snapshot| {
+            let reader = Reader::new(records, self.cancelled, (None, None));
+            let mut files = RollupContent::new();
+            write(&reader, Slots::wide(&reader)?, &mut files)?;
+            Ok(reader.coverage().failures.is_empty().then_some(files))
+        };
+        let rows_min = COMPUTED_ROLLUP_ROWS_MIN;
+        let mut rollups = self.snapshot.computed_rollups(self.range(), rows_min, name, &compute)?;
+        rollups.extend_from_slice(self.rollups()?);
+        Ok(rollups)
     }
 
     /// Visits the matching rows with some columns, and those that `also` needs.

@@ -60,7 +60,8 @@ impl Dimensions {
         self.decide(predicate, signal).then(|| predicate.matches_each(&records()))
     }
 
-    fn decide(self, predicate: &Predicate, signal: Signal) -> bool {
+    /// Whether the scopes have all that a predicate tests of a signal.
+    pub(crate) fn decide(self, predicate: &Predicate, signal: Signal) -> bool {
         let is_span = signal == Signal::Spans;
         match predicate {
             Predicate::All | Predicate::Signal(_) | Predicate::IsRequest { .. } => true,

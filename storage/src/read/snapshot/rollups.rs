@@ -1,8 +1,11 @@
 //! Gives queries the rollups of compound shards, and the records that these do not answer for.
 //!
 //! The store computes the files of a rollup with a [`Summarizer`], and does not know their content.
+//! The newest segments are in no compound shard yet. For these, a query may compute some files
+//! itself, as [partial results](crate::read::partial_cache).
 
-use std::collections::{BTreeMap, HashSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
@@ -17,6 +20,10 @@ use crate::read::snapshot::scan::time_range::TimeRange;
 use crate::scan_threads;
 use crate::shard::{Directory, ShardMeta, unpack};
 
+/// Twice the number of large shards that wait for their compound shard. There are more only if the
+/// settings allow no merge. The limit bounds the memory of a query.
+const COMPUTED_ROLLUPS_MAX: usize = 16;
+
 /// Computes the files of a rollup, by name, from a snapshot of its records. They have one signal.
 /// The same records must give the same bytes, because `needle check` compares them. So a file whose
 /// meaning changes needs a new name.
@@ -25,7 +32,11 @@ pub type Summarizer = fn(&Snapshot, Signal, &dyn Fn() -> bool) -> Result<RollupC
 /// The files of a rollup, by name.
 pub type RollupContent = BTreeMap<String, Vec<u8>>;
 
-/// Some records of one signal, none of them deleted, and files with what was computed of them.
+/// Computes some files of a rollup. None if not all of its records could be read.
+type ComputeFiles<'a> = dyn Fn(&Snapshot) -> Result<Option<RollupContent>, ReadError> + 'a;
+
+/// Some records of one signal, and files with what was computed of them. The files count no
+/// deleted record.
 #[derive(Clone, Debug)]
 pub struct Rollup {
     /// The signal of its records.
@@ -36,32 +47,53 @@ pub struct Rollup {
     pub time_min: UnixNanos,
     /// Their latest time.
     pub time_max: UnixNanos,
-    /// The number of its shard in the snapshot, and its own number in the directory.
-    place: (usize, usize),
-    directory: Arc<Directory>,
+    /// The number of its shard in the snapshot.
+    shard: usize,
+    origin: Origin,
+}
+
+/// Where the files of a rollup come from.
+#[derive(Clone, Debug)]
+enum Origin {
+    /// A compound shard has them, under this number of its directory.
+    Stored(Arc<Directory>, usize),
+    /// A query has computed them of a plain shard.
+    Computed(Arc<ShardMeta>, Arc<BTreeMap<String, Bytes>>),
+}
+
+impl Origin {
+    fn segments(&self) -> &[Arc<ShardMeta>] {
+        match self {
+            Origin::Stored(directory, at) => {
+                &directory.segments[directory.rollups[*at].segments.clone()]
+            }
+            Origin::Computed(shard, _) => std::slice::from_ref(shard),
+        }
+    }
 }
 
 impl Rollup {
-    fn of(place: (usize, usize), directory: &Arc<Directory>) -> Rollup {
-        let segments = &directory.segments[directory.rollups[place.1].segments.clone()];
+    fn of(shard: usize, origin: Origin) -> Rollup {
+        let segments = origin.segments();
         Rollup {
             signal: segments[0].signal,
             rows: segments.iter().map(|it| it.rows).sum(),
             time_min: segments.iter().map(|it| it.time_min).min().unwrap_or_default(),
             time_max: segments.iter().map(|it| it.time_max).max().unwrap_or_default(),
-            place,
-            directory: directory.clone(),
+            shard,
+            origin,
         }
     }
 
     /// A predicate that selects the same of its records, without tests of fields that they lack.
     pub fn simplify(&self, predicate: &Predicate) -> Predicate {
-        let fields = self.directory.fields.as_ref();
+        let Origin::Stored(directory, _) = &self.origin else { return predicate.clone() };
+        let fields = directory.fields.as_ref();
         fields.map_or_else(|| predicate.clone(), |fields| predicate.simplify_for(fields))
     }
 
     fn segments(&self) -> &[Arc<ShardMeta>] {
-        &self.directory.segments[self.directory.rollups[self.place.1].segments.clone()]
+        self.origin.segments()
     }
 }
 
@@ -82,21 +114,65 @@ impl Snapshot {
         // The scan of the other records reports a shard that cannot be read.
         self.for_each_directory(&shards, cancelled, &mut Coverage::default(), &mut |shard, it| {
             let Some(directory) = it else { return };
-            let all = (0..directory.rollups.len()).map(|at| Rollup::of((shard, at), directory));
+            let all = (0..directory.rollups.len())
+                .map(|at| Rollup::of(shard, Origin::Stored(directory.clone(), at)));
             rollups.extend(all.filter(|rollup| is_wanted((rollup.time_min, rollup.time_max))));
         })?;
         if !self.hidden.tombstones.is_empty() && !rollups.is_empty() {
             let deleted = self.hidden.tombstones.locate(&self.id_index);
             rollups.retain(|rollup| !rollup.segments().iter().any(|it| deleted.may_be_in(it)));
         }
-        rollups.sort_by_key(|rollup| std::cmp::Reverse(rollup.time_max));
+        rollups.sort_by_key(|rollup| Reverse(rollup.time_max));
+        Ok(rollups)
+    }
+
+    /// Rollups of the newest plain shards of spans that lie between two times and have at least
+    /// `rows_min` records. `name` stands for what `compute` does.
+    pub fn computed_rollups(
+        &self,
+        (start, end): (Option<UnixNanos>, Option<UnixNanos>),
+        rows_min: u64,
+        name: &str,
+        compute: &ComputeFiles<'_>,
+    ) -> Result<Vec<Rollup>, ReadError> {
+        let Some(question) = self.question(&name, &Predicate::All) else { return Ok(Vec::new()) };
+        let is_whole = |(first, last)| TimeRange(start, end).contains(first, last);
+        let overlaps = |(first, last)| TimeRange(start, end).overlaps(first, last);
+        let mut shards = self.shards_among(&self.candidates(None), |it| overlaps(it.times()));
+        shards.retain(|at| {
+            let shard = &self.shards[*at];
+            let is_large = shard.signal == Signal::Spans && shard.rows >= rows_min;
+            is_large && !shard.is_compound() && is_whole((shard.time_min, shard.time_max))
+        });
+        shards.sort_by_key(|at| Reverse(self.shards[*at].time_max));
+
+        let mut rollups = Vec::new();
+        for at in shards.into_iter().take(COMPUTED_ROLLUPS_MAX) {
+            if self.deadline.is_some_and(|end| Instant::now() >= end) {
+                break;
+            }
+            let shard = &self.shards[at];
+            let mut files = question.get(shard, ());
+            if files.is_none()
+                && let Some(content) = compute(&self.of_some(vec![shard.clone()]))?
+            {
+                let bytes = content.values().map(Vec::capacity).sum();
+                let content = content.into_iter().map(|(name, file)| (name, Bytes::from(file)));
+                let content = files.insert(Arc::new(BTreeMap::from_iter(content)));
+                question.put(shard, (), content.clone(), bytes);
+            }
+            rollups.extend(files.map(|it| Rollup::of(at, Origin::Computed(shard.clone(), it))));
+        }
         Ok(rollups)
     }
 
     /// A file of a rollup. None if it has none, or if it cannot be read: then scan its records.
     pub fn rollup_file(&self, rollup: &Rollup, name: &str) -> Option<Bytes> {
-        let path = &self.shards[rollup.place.0].path;
-        let entry = &rollup.directory.rollups[rollup.place.1];
+        let entry = match &rollup.origin {
+            Origin::Stored(directory, at) => &directory.rollups[*at],
+            Origin::Computed(_, files) => return files.get(name).cloned(),
+        };
+        let path = &self.shards[rollup.shard].path;
         let stored = entry.read(self.cache.objects(), path, name);
         let content = stored.and_then(|stored| stored.as_ref().map(unpack).transpose());
         let warn = |error: &_| {
@@ -136,7 +212,11 @@ impl Snapshot {
 
     /// The records of a rollup. This snapshot has to live as long as the result is read.
     pub fn only(&self, rollup: &Rollup) -> Snapshot {
-        let shards = Arc::new(ShardList::new(rollup.segments().to_vec()));
+        self.of_some(rollup.segments().to_vec())
+    }
+
+    fn of_some(&self, segments: Vec<Arc<ShardMeta>>) -> Snapshot {
+        let shards = Arc::new(ShardList::new(segments));
         Snapshot { batches: Vec::new(), shards, deadline: None, ..self.clone() }
     }
 
@@ -146,18 +226,22 @@ impl Snapshot {
         if rollups.is_empty() {
             return self.clone();
         }
-        let left_out: HashSet<(usize, usize)> = rollups.iter().map(|it| it.place).collect();
-        let opened: BTreeMap<usize, &Arc<Directory>> =
-            rollups.iter().map(|rollup| (rollup.place.0, &rollup.directory)).collect();
-        let (mut compounds, mut shards) = (Vec::new(), Vec::new());
-        for (number, directory) in opened {
-            compounds.push(self.shards[number].clone());
-            let others = directory.rollups.iter().enumerate();
-            for (_, rollup) in others.filter(|(at, _)| !left_out.contains(&(number, *at))) {
-                shards.extend_from_slice(&directory.segments[rollup.segments.clone()]);
+        let mut by_shard = BTreeMap::<usize, Vec<&Origin>>::new();
+        rollups.iter().for_each(|it| by_shard.entry(it.shard).or_default().push(&it.origin));
+
+        // The segments of the other rollups of a compound shard take its place.
+        let mut removed = Vec::new();
+        let mut added = Vec::new();
+        for (shard, left_out) in by_shard {
+            removed.push(self.shards[shard].clone());
+            let Origin::Stored(directory, _) = left_out[0] else { continue };
+            for (at, rollup) in directory.rollups.iter().enumerate() {
+                if !left_out.iter().any(|it| matches!(it, Origin::Stored(_, own) if *own == at)) {
+                    added.extend_from_slice(&directory.segments[rollup.segments.clone()]);
+                }
             }
         }
-        Snapshot { shards: Arc::new(self.shards.changed(&compounds, &shards)), ..self.clone() }
+        Snapshot { shards: Arc::new(self.shards.changed(&removed, &added)), ..self.clone() }
     }
 
     /// A sample: the records in memory, and of the segments between two times the first of each

@@ -49,7 +49,16 @@ pub(in crate::services::graph) fn add_counted(
     exact_max: u64,
     edges: &mut Edges,
 ) -> Result<Uncounted, ReadError> {
-    let mut candidates = candidates(reader, predicate)?;
+    // No span makes two calls. So with few spans, all are scanned.
+    let (start, end) = reader.range();
+    let spans = Predicate::Signal(Signal::Spans);
+    let has_many =
+        || reader.snapshot.count(&spans, start, end, reader.cancelled).map(|it| it.0 > exact_max);
+    let rollups = match DIMENSIONS.decide(predicate, Signal::Spans) && has_many()? {
+        true => reader.rollups_with_computed(EDGES_FILE, super::write)?,
+        false => reader.rollups()?.to_vec(),
+    };
+    let mut candidates = candidates(reader, &rollups, predicate)?;
     let has_enough = |all: &[Candidate<'_>]| {
         all.iter().flat_map(|it| it.sections(Use::Take)).map(|it| it.calls).sum::<u64>() > exact_max
     };
@@ -74,16 +83,18 @@ pub(in crate::services::graph) fn add_counted(
         }
         used.push(&rollups[at]);
     })?;
-    let (snapshot, (start, end)) = (snapshot.without(&used), reader.range());
+    let snapshot = snapshot.without(&used);
     parts.push((Part { snapshot, start, end }, None));
     Ok(Uncounted { parts, is_reduced: !used.is_empty() })
 }
 
 fn candidates<'r>(
-    reader: &'r Reader<'_>,
+    reader: &Reader<'_>,
+    all: &'r [Rollup],
     predicate: &Predicate,
 ) -> Result<Vec<Candidate<'r>>, ReadError> {
-    let (snapshot, (start, end), all) = (reader.snapshot, reader.range(), reader.rollups()?);
+    let snapshot = reader.snapshot;
+    let (start, end) = reader.range();
     let use_of = |section: &Section| {
         let has =
             |time| start.is_none_or(|start| time >= start) && end.is_none_or(|end| time < end);
