@@ -46,12 +46,13 @@ pub use model::field_stats::FieldCounts;
 pub use model::record_place::RecordPlace;
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
-    DerivedRowVisitor, ExcludedRecords, FieldComparison, FieldProfile, FoundRecords,
-    FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram, HistogramCounts, IdScan,
-    IntegerStats, MatchesByPredicate, Measure, PageMemory, PartialResult, PlacedRowVisitor,
-    ReadError, ReadFields, RecordSets, RecordsSince, Rollup, RollupContent, ScanBySegment,
-    ScanProgress, Search, SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion,
-    StoredSize, Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts, ValueCounts,
+    DerivedRowVisitor, DistinctValues, ExcludedRecords, FieldComparison, FieldProfile,
+    FoundRecords, FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram,
+    HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, Measure, PageMemory, PartialResult,
+    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, Rollup, RollupContent,
+    ScanBySegment, ScanProgress, Search, SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart,
+    SnapshotVersion, StoredSize, Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts,
+    ValueCounts,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

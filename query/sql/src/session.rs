@@ -14,7 +14,6 @@ use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawFieldAcce
 use datafusion::logical_expr::{Expr, GetFieldAccess};
 use datafusion::optimizer::optimize_projections::OptimizeProjections;
 use datafusion::optimizer::push_down_limit::PushDownLimit;
-use datafusion::optimizer::single_distinct_to_groupby::SingleDistinctToGroupBy;
 use datafusion::prelude::SessionContext;
 
 use crate::columns::{KeyPlace, key_name};
@@ -58,7 +57,6 @@ pub(crate) fn context_of_steps(memory: &Arc<PlanMemory>) -> Result<SessionContex
         .with_runtime_env(runtime(memory)?)
         .with_optimizer_rules(vec![
             Arc::new(PushDownLimit::new()),
-            Arc::new(SingleDistinctToGroupBy::new()),
             Arc::new(OptimizeProjections::new()),
         ])
         .build();

@@ -58,7 +58,7 @@ pub use record::{
 };
 pub use record_batches::record_batches;
 pub use record_place::RecordPlace;
-pub use scalar::{Number, Scalar, ScalarBuilder, Unit};
+pub use scalar::{Number, Scalar, ScalarBuilder, Unit, text_lengths, text_scalars};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub use set_field::column_of_set_field;
 pub use severity::Severity;

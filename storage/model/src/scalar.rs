@@ -6,9 +6,14 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
+use arrow::array::builder::make_view;
+use arrow::array::{Array as _, ArrayRef, BinaryViewArray, Int64Array};
 use chrono::{DateTime, SecondsFormat};
 
 use super::value::{ColumnValue, Value, ValueKind};
+
+/// The letter of a text.
+const TEXT: u8 = b's';
 
 /// A value of any type.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -200,6 +205,7 @@ impl<'a> Scalar<'a> {
     }
 
     /// Appends its form in a column of scalars. Null has no bytes.
+    #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let mut write = |letter: u8, bytes: &[u8]| {
             out.push(letter);
@@ -210,7 +216,7 @@ impl<'a> Scalar<'a> {
             Scalar::Bool(truth) => write(b'b', &[u8::from(*truth)]),
             Scalar::Number(Number::Int(number)) => write(b'i', &number.to_le_bytes()),
             Scalar::Number(Number::Double(number)) => write(b'd', &number.to_le_bytes()),
-            Scalar::Text(text) => write(b's', text.as_bytes()),
+            Scalar::Text(text) => write(TEXT, text.as_bytes()),
             Scalar::Time(nanos) => write(b't', &nanos.to_le_bytes()),
             Scalar::Duration(Number::Int(nanos)) => write(b'I', &nanos.to_le_bytes()),
             Scalar::Duration(Number::Double(nanos)) => write(b'D', &nanos.to_le_bytes()),
@@ -225,11 +231,11 @@ impl<'a> Scalar<'a> {
         let int = || rest.try_into().ok().map(i64::from_le_bytes);
         let double = || rest.try_into().ok().map(f64::from_le_bytes);
         let text = || std::str::from_utf8(rest).ok().map(Cow::Borrowed);
-        let value = match letter {
+        let value = match *letter {
             b'b' => Some(Scalar::Bool(rest == [1])),
             b'i' => int().map(Scalar::int),
             b'd' => double().map(Scalar::double),
-            b's' => text().map(Scalar::Text),
+            TEXT => text().map(Scalar::Text),
             b't' => int().map(Scalar::Time),
             b'I' => int().map(Number::Int).map(Scalar::Duration),
             b'D' => double().map(Number::Double).map(Scalar::Duration),
@@ -256,9 +262,33 @@ impl ScalarBuilder {
     }
 
     /// The column.
-    pub fn finish(mut self) -> arrow::array::ArrayRef {
+    pub fn finish(mut self) -> ArrayRef {
         std::sync::Arc::new(self.values.finish())
     }
+}
+
+/// A column of scalars with the texts of one Arrow array.
+pub fn text_scalars<'a>(texts: impl Iterator<Item = &'a str> + Clone) -> ArrayRef {
+    let mut bytes = Vec::with_capacity(texts.clone().map(|text| 1 + text.len()).sum());
+    let view_of = |text: &str| {
+        let start = bytes.len();
+        bytes.push(TEXT);
+        bytes.extend_from_slice(text.as_bytes());
+        make_view(&bytes[start..], 0, u32::try_from(start).expect("a batch has less than 4 GiB"))
+    };
+    let views = texts.map(view_of).collect();
+    std::sync::Arc::new(BinaryViewArray::new(views, vec![bytes.into()], None))
+}
+
+/// The bytes of each text of a column of scalars; none if it has other values.
+pub fn text_lengths(scalars: &BinaryViewArray) -> Option<Int64Array> {
+    // A view has its length in 32 bits, and then the first bytes of its value (Arrow,
+    // "Variable-size Binary View Layout").
+    let views = scalars.views();
+    let is_text = |row: usize| (views[row] >> u32::BITS) as u8 == TEXT;
+    let are_texts = (0..views.len()).all(|row| is_text(row) || scalars.is_null(row));
+    let lengths = views.iter().map(|view| i64::from(*view as u32) - 1);
+    are_texts.then(|| Int64Array::new(lengths.collect(), scalars.nulls().cloned()))
 }
 
 #[cfg(test)]

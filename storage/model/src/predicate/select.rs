@@ -1,6 +1,6 @@
 //! Selects the matching rows of a batch.
 
-use arrow::array::Array as _;
+use arrow::array::{Array as _, AsArray as _, StringArray};
 
 use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_lines, may_hide_words};
@@ -95,7 +95,9 @@ impl Selection<'_, '_> {
                 test: FieldTest::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word))),
             } if rows.len() > view.len() / 4 => {
                 match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
-                    Some(found) if !view.has_inner_messages() => self.keep(rows, |row| found[row]),
+                    Some(found) if !view.has_inner_messages() => {
+                        self.retain(rows, |row| found[row])
+                    }
                     Some(found) => self.retain(rows, |row| {
                         found[row]
                             || searched_message(view, row).is_some_and(|it| text_matches(test, &it))
@@ -231,9 +233,13 @@ impl Selection<'_, '_> {
             && let Some(column) = numbers_of(field, view)
             && let Some(passing) = passing_numbers(test, &column)
         {
-            return self.keep(rows, |row| passing.value(row));
+            return self.retain(rows, |row| passing.value(row));
         }
         let wanted = ValueSet::of(tests);
+        if let Some(texts) = texts_of(field, view) {
+            let value = |row| ColumnValue::Text(ValueKind::String, texts.value(row));
+            return self.retain(rows, |row| wanted.holds(value(row)));
+        }
         let passes = dictionary_of(field, view).map(|texts| {
             let holds = |text| wanted.holds(ColumnValue::Text(ValueKind::String, text));
             (
@@ -294,47 +300,39 @@ impl Selection<'_, '_> {
         found
     }
 
-    /// The same as `retain` for results that are known. The loop has no branch, because they are
+    /// The rows for which a test holds. The loop does not branch on the results, because they are
     /// not predictable.
-    fn keep(&self, mut rows: Vec<u32>, holds: impl Fn(usize) -> bool) -> Vec<u32> {
-        // Callers bound their work by the number of checks.
-        if (0..rows.len()).step_by(ROWS_BETWEEN_CHECKS).any(|_| (self.cancelled)()) {
-            return Vec::new();
-        }
+    fn retain(&self, mut rows: Vec<u32>, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
         let mut count = 0;
-        for at in 0..rows.len() {
-            let row = rows[at];
-            rows[count] = row;
-            count += usize::from(holds(row as usize));
+        for start in (0..rows.len()).step_by(ROWS_BETWEEN_CHECKS) {
+            if (self.cancelled)() {
+                break;
+            }
+            for at in start..rows.len().min(start + ROWS_BETWEEN_CHECKS) {
+                let row = rows[at];
+                rows[count] = row;
+                count += usize::from(holds(row as usize));
+            }
         }
         rows.truncate(count);
         rows
     }
-
-    fn retain(&self, mut rows: Vec<u32>, mut holds: impl FnMut(usize) -> bool) -> Vec<u32> {
-        let (mut rows_read, mut cancelled) = (0, false);
-        rows.retain(|row| {
-            if rows_read % ROWS_BETWEEN_CHECKS == 0 {
-                cancelled = cancelled || (self.cancelled)();
-            }
-            rows_read += 1;
-            !cancelled && holds(*row as usize)
-        });
-        rows
-    }
 }
 
-/// Removes the rows in `removed` from `rows`.
-pub fn without(rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
-    if removed.is_empty() {
-        return rows;
+/// Removes the rows in `removed` from `rows`. Both are ascending.
+pub fn without(mut rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
+    // Like `Selection::retain`, the loop does not branch on what it finds.
+    let mut count = 0;
+    let mut at = 0;
+    let mut next_removed = 0;
+    while let (Some(&row), Some(&other)) = (rows.get(at), removed.get(next_removed)) {
+        rows[count] = row;
+        count += usize::from(row < other);
+        at += usize::from(row <= other);
+        next_removed += usize::from(other < row);
     }
-    let mut removed = removed.iter().copied().peekable();
-    let mut stays = |row: &u32| {
-        while removed.next_if(|other| other < row).is_some() {}
-        removed.peek() != Some(row)
-    };
-    rows.into_iter().filter(|row| stays(row)).collect()
+    rows.drain(count..at);
+    rows
 }
 
 /// The test of a condition, if it is on the same attribute as the first.
@@ -362,6 +360,13 @@ fn dictionary_of<'a>(field: &Field, view: &RecordsView<'a>) -> Option<Dictionary
         }
         _ => None,
     }
+}
+
+/// The column without a dictionary that has the value of a field for every row.
+fn texts_of<'a>(field: &Field, view: &RecordsView<'a>) -> Option<&'a StringArray> {
+    let (Field::Attribute(keys) | Field::Any(keys)) = field else { return None };
+    let texts: &StringArray = view.array(&attribute_column(keys.first()?))?.as_string_opt()?;
+    (texts.null_count() == 0).then_some(texts)
 }
 
 /// The column of numbers that has the value of a field for every row with one.

@@ -37,7 +37,8 @@ impl Wildcard {
         }
         let mut left = &text[first.len()..];
         for piece in middle {
-            match left.find(piece.as_str()) {
+            // `str::find` builds a searcher, which takes longer than the search in a short value.
+            match memchr::memmem::find(left.as_bytes(), piece.as_bytes()) {
                 Some(at) => left = &left[at + piece.len()..],
                 None => return false,
             }

@@ -37,6 +37,7 @@ pub use crate::model::{Coverage, CoveredTime, ExcludedRecords, ReadError};
 pub use column_scan::ColumnScan;
 use column_scan::{RowVisitor, TimeBounded};
 pub use counts::compare::RecordSets;
+pub use counts::distinct::DistinctValues;
 pub use counts::field_profiles::{FieldProfile, GroupsOfRows};
 pub use counts::field_values::{
     ComparedField, ComparedPlace, FieldComparison, SelectedAndBaseline, SkipReason, ValueCounts,

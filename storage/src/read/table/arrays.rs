@@ -14,7 +14,7 @@ use arrow::datatypes::{DataType, Float64Type, Int32Type, Int64Type, SchemaRef};
 use super::{RecordColumn, TableColumn, ValueType};
 use crate::model::{
     NumberColumn, RecordsView, Scalar, ScalarBuilder, Signal, ValueKind, attribute_column, column,
-    write_json_map,
+    text_scalars, write_json_map,
 };
 use crate::predicate::{
     Facet, FacetValues, Field, FieldReader, IdKind, Predicate, identity, matching_among,
@@ -76,13 +76,33 @@ impl Rows<'_, '_> {
         if let Some(column) = numbers.find_map(|array| NumberColumn::of(&array)) {
             return column.scalars();
         }
-        let (mut reader, mut values) =
-            (FieldReader::new(fields, self.view), ScalarBuilder::default());
+        if let Some(texts) = self.stored_texts(fields) {
+            return texts;
+        }
+        let mut reader = FieldReader::new(fields, self.view);
+        let mut values = ScalarBuilder::default();
         for row in self.numbers() {
             let value = reader.get(row, |value| Some(Scalar::of(*value).into_owned()));
             values.append(&value.unwrap_or_default());
         }
         values.finish()
+    }
+
+    /// These rows of an attribute's column of texts as scalars, if it has the value of every row.
+    fn stored_texts(&self, fields: &[Field]) -> Option<ArrayRef> {
+        let facet = Facet::First(fields.to_vec());
+        let values = FacetValues::of(Some(&facet), self.view);
+        values.only_attribute(self.view.len())?;
+        if let Some(texts) = values.as_texts() {
+            return Some(text_scalars(self.numbers().map(|row| texts.value(row))));
+        }
+
+        let (texts, codes) = values.as_dictionary()?;
+        if texts.len() > self.rows.len() {
+            return Some(text_scalars(self.numbers().map(|row| texts.value(codes[row] as usize))));
+        }
+        let texts = text_scalars((0..texts.len()).map(|code| texts.value(code)));
+        Some(coded(&texts, &Int32Array::from_iter_values(self.numbers().map(|row| codes[row]))))
     }
 
     fn ids(&self, fields: &[Field]) -> ArrayRef {
@@ -180,7 +200,7 @@ impl Rows<'_, '_> {
         }
     }
 
-    fn numbers(&self) -> impl Iterator<Item = usize> {
+    fn numbers(&self) -> impl Iterator<Item = usize> + Clone {
         self.rows.iter().map(|row| *row as usize)
     }
 

@@ -3,7 +3,7 @@
 //! Each period of `ago` has a plan for the steps before the aggregation. These plans compute the
 //! same *inputs*, and their union is grouped.
 
-use datafusion::functions_aggregate::expr_fn::{avg, count, count_distinct, max, min, sum};
+use datafusion::functions_aggregate::expr_fn::{avg, count, max, min, sum};
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident, lit};
 
 use super::buckets::{BUCKET, Grouping, UNTIL};
@@ -260,7 +260,6 @@ impl Planner<'_> {
         let mut function = built_in.unwrap_or_else(|| fold.call(arguments));
         let period = context.has_periods.then(|| ident(PERIOD).eq(lit(call.ago_ns)));
         let filter = filter.map(|filter| measured.input(filter)).into_iter().chain(period);
-        // `ExprFunctionExt::filter` would make `count_distinct` a plain count.
         if let Expr::AggregateFunction(call) = &mut function {
             call.params.filter = filter.reduce(Expr::and).map(Box::new);
         }
@@ -285,7 +284,6 @@ impl Planner<'_> {
 fn built_in(function: AggregateFunction, argument: Expr, numbers: Option<Kind>) -> Option<Expr> {
     Some(match (function, numbers) {
         (AggregateFunction::Count | AggregateFunction::Rate, _) => count(argument),
-        (AggregateFunction::Distinct, _) => count_distinct(argument),
         // Arrow's `cast` would check the digits of each value.
         (AggregateFunction::Sum, Some(Kind::Int)) => sum(Operation::Widen.of(vec![argument])),
         (AggregateFunction::Sum, Some(_)) => sum(argument),

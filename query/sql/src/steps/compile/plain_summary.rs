@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BinaryViewArray, BooleanArray, RecordBatch};
+use arrow::array::{ArrayRef, BooleanArray, RecordBatch};
 use arrow::compute::{SortColumn, SortOptions, lexsort_to_indices, take_record_batch};
 use datafusion::common::Result;
 use needle_storage::model::ScalarBuilder;
@@ -15,7 +15,7 @@ use super::plan::{Kind, TimeRange};
 use super::planner::{Planned, Planner};
 use super::summary::kind;
 use crate::rows::Rows;
-use crate::steps::compute::{Operation, Values, sort_key};
+use crate::steps::compute::Operation;
 use crate::steps::tree::{
     Aggregation, ColumnId, Direction, Expression, Function, Output, Step, TIME_COLUMN,
 };
@@ -95,7 +95,7 @@ impl<'s> PlainSteps<'s> {
             }
         }
         let order = self.order.iter().map(|(id, direction)| sorted_by(&columns[id].0, *direction));
-        let rows = lexsort_to_indices(&Vec::from_iter(order), self.limit)?;
+        let rows = lexsort_to_indices(&order.collect::<Result<Vec<_>>>()?, self.limit)?;
         let table = shown.iter().map(|(name, id, _)| (name, columns[id].0.clone(), true));
         let table = take_record_batch(&RecordBatch::try_from_iter_with_nullable(table)?, &rows)?;
         let names = shown.into_iter().map(|(name, _, kind)| (name.to_owned(), kind));
@@ -145,10 +145,9 @@ fn computed(
     })
 }
 
-fn sorted_by(column: &ArrayRef, direction: Direction) -> SortColumn {
-    let keys = (0..column.len()).map(|row| sort_key(&Values::of(column).get(row)));
-    SortColumn {
-        values: Arc::new(BinaryViewArray::from_iter(keys)),
+fn sorted_by(column: &ArrayRef, direction: Direction) -> Result<SortColumn> {
+    Ok(SortColumn {
+        values: Operation::SortKey.apply(vec![column.clone()], column.len())?,
         options: Some(SortOptions::new(direction == Direction::Descending, false)),
-    }
+    })
 }

@@ -72,8 +72,16 @@ impl<'a> Arguments<'a> {
         argument.values.get(argument.index(row))
     }
 
+    /// The value of the second argument, if there is one.
+    #[inline]
+    pub(super) fn second(&self, row: usize) -> Option<Scalar<'a>> {
+        (self.columns.len() > 1).then(|| self.get(1, row))
+    }
+
+    #[inline]
     pub(super) fn time(&self, argument: usize, row: usize) -> Option<i64> {
-        if let Scalar::Time(time) = self.get(argument, row) { Some(time) } else { None }
+        let argument = &self.columns[argument];
+        argument.values.time(argument.index(row))
     }
 
     /// The numbers of an argument for all rows, if they have one type.

@@ -156,7 +156,7 @@ pub(super) fn identity<'a>(value: &'a Scalar<'_>) -> Option<Cow<'a, str>> {
 
 /// Bytes whose order is that of the values: numbers as numbers, also in a text, then the durations
 /// and the times in texts, and then the other texts. Null has none.
-pub(crate) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
+pub(super) fn sort_key(value: &Scalar<'_>) -> Option<Vec<u8>> {
     let Some((unit, number)) = quantity_with_unit(value) else {
         return Some([&[u8::MAX], value.text()?.as_bytes()].concat());
     };

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray as _, BinaryViewArray, BooleanArray};
+use arrow::array::{Array, ArrayRef, AsArray as _, BinaryViewArray, BooleanArray, Int64Array};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::kernels::numeric;
-use needle_storage::model::{NumberColumn, Numbers, Unit};
+use needle_storage::model::{NumberColumn, Numbers, Unit, text_lengths};
 use needle_storage::predicate::Comparison;
 
 use super::arguments::Arguments;
@@ -20,7 +20,7 @@ pub(super) fn apply(
     arguments: &Arguments<'_>,
     rows: usize,
 ) -> Option<ArrayRef> {
-    use Function::{Add, Coalesce, Divide, Multiply, Remainder, Subtract};
+    use Function::{Add, Coalesce, Divide, Length, Multiply, Remainder, Subtract};
     let numbers = |argument| arguments.numbers(argument, rows);
     let plain = || numbers(0).filter(|column| column.unit == Unit::None);
     let truths = |truths| -> ArrayRef { Arc::new(BooleanArray::new(truths, None)) };
@@ -29,6 +29,7 @@ pub(super) fn apply(
             calculate(operator, &numbers(0)?, &numbers(1)?)?.scalars()
         }
         Operation::Call(Coalesce) => coalesce(arguments)?,
+        Operation::Call(Length) => with_unit(Unit::None, lengths(arguments)?).scalars(),
         Operation::Test(test) => truths(test.matches_numbers(&numbers(0)?)?),
         Operation::Compare(wanted) => truths(compare(&numbers(0)?, *wanted, &numbers(1)?)?),
         Operation::Quantity(Reading::Numbers) => numbers(0)?.scalars(),
@@ -99,6 +100,18 @@ fn coalesce(arguments: &Arguments<'_>) -> Option<ArrayRef> {
     (has_all && !first.is_constant && first.are_scalars()).then(|| first.array.clone())
 }
 
+/// The bytes of each value, if all are texts.
+fn lengths(arguments: &Arguments<'_>) -> Option<Numbers> {
+    let texts = arguments.columns.first().filter(|it| !it.is_constant)?.array;
+    let lengths = match texts.as_string_view_opt() {
+        Some(texts) => {
+            Int64Array::new(texts.lengths().map(i64::from).collect(), texts.nulls().cloned())
+        }
+        None => text_lengths(texts.as_binary_view_opt()?)?,
+    };
+    Some(Numbers::Ints(lengths))
+}
+
 fn sort_keys(numbers: &Numbers) -> ArrayRef {
     // A view has its length in 32 bits, and then a value of up to 12 bytes (Arrow, "Variable-size
     // Binary View Layout").
@@ -143,15 +156,17 @@ mod tests {
         let ints = select(&[0, 1, -1, 2, 7, (1 << 53) + 1, i64::MAX, i64::MIN][..]);
         let doubles = select(&[0.0, -0.0, 0.5, 2.0, -7.5, 9e15, 1e308, f64::INFINITY][..]);
         let row = prop::option::weighted(0.8, (ints, doubles));
-        let parts = (prop::collection::vec(row, ROWS), 0..9, prop::bool::weighted(0.2));
+        let parts = (prop::collection::vec(row, ROWS), 0..11, prop::bool::weighted(0.2));
         parts.prop_map(|(mut rows, form, is_constant)| {
             rows.truncate(if is_constant { 1 } else { ROWS });
+            let text = |int: i64| "ä".repeat(int.rem_euclid(9) as usize);
             let value = |(int, double): (i64, f64)| match form {
                 0 | 1 => Scalar::int(int),
                 2 => Scalar::double(double),
                 3 => Scalar::Duration(Number::Int(int)),
                 4 => Scalar::Duration(Number::Double(double)),
                 5 => Scalar::Time(int),
+                9 => Scalar::Text(text(int).into()),
                 _ if int == 1 => Scalar::Text("1s".into()),
                 _ if int > 1 => Scalar::double(double),
                 _ => Scalar::int(int),
@@ -164,6 +179,9 @@ mod tests {
                 )),
                 8 => Arc::new(arrow::array::Float64Array::from_iter(
                     rows.iter().map(|row| row.map(|it| it.1)),
+                )),
+                10 => Arc::new(arrow::array::StringViewArray::from_iter(
+                    rows.iter().map(|row| row.map(|it| text(it.0))),
                 )),
                 _ => scalars.finish(),
             };
@@ -189,6 +207,7 @@ mod tests {
             Operation::Quantity(Reading::Numbers),
             Operation::Quantity(Reading::Doubles),
             Operation::AsDuration,
+            Operation::Call(Function::Length),
             Operation::SortKey,
         ];
         prop_oneof![
@@ -219,6 +238,6 @@ mod tests {
             Ok(())
         });
         result.unwrap();
-        assert!(compared.get() > CASES / 3, "{} cases ran on columns", compared.get());
+        assert!(compared.get() > CASES / 4, "{} cases ran on columns", compared.get());
     }
 }

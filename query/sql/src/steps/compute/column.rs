@@ -87,9 +87,25 @@ impl<'a> Values<'a> {
         }
     }
 
+    /// The nanoseconds of a time; none for other values.
+    #[inline]
+    pub(super) fn time(self, row: usize) -> Option<i64> {
+        if let Typed::Time(times) = self.typed {
+            return (!self.is_null(row)).then(|| times[row]);
+        }
+        if let Scalar::Time(time) = self.get(row) { Some(time) } else { None }
+    }
+
     /// The nanoseconds of a time, or an integer; none for other values.
+    #[inline]
     pub(crate) fn integer(self, row: usize) -> Option<i64> {
         use needle_storage::model::Number::Int;
+        match self.typed {
+            _ if self.is_null(row) => return None,
+            Typed::Time(numbers) | Typed::Int(numbers) => return Some(numbers[row]),
+            Typed::Unsigned(numbers) => return numbers[row].try_into().ok(),
+            _ => {}
+        }
         match self.get(row) {
             Scalar::Time(number) | Scalar::Number(Int(number)) => Some(number),
             _ => None,

@@ -323,20 +323,24 @@ fn places(lists: &ArrayRef) -> ArrayRef {
 }
 
 fn buckets(calendar: &Calendar, times: impl Iterator<Item = Option<i64>>) -> ArrayRef {
-    // Most rows are in the bucket of the row before them, and a zone is slow to ask.
+    // Most rows are in the bucket of the row before them. A division is slow, and so is a zone.
     let mut last = 0..0;
     let offset_ns = calendar.fixed_offset_ns();
-    let mut start_of = |time: i64| match offset_ns {
+    let bucket_of = |time: i64| match offset_ns {
         Some(offset_ns) => {
-            time.saturating_sub(time.saturating_add(offset_ns).rem_euclid(calendar.width_ns))
+            let within_ns = time.saturating_add(offset_ns).rem_euclid(calendar.width_ns);
+            time.saturating_sub(within_ns)..time.saturating_add(calendar.width_ns - within_ns)
         }
         None => {
-            if !last.contains(&time) {
-                let start = calendar.start_of(time);
-                last = start..calendar.end_of(start);
-            }
-            last.start
+            let start = calendar.start_of(time);
+            start..calendar.end_of(start)
         }
+    };
+    let mut start_of = |time: i64| {
+        if !last.contains(&time) {
+            last = bucket_of(time);
+        }
+        last.start
     };
     let starts: TimestampNanosecondArray = times.map(|time| time.map(&mut start_of)).collect();
     Arc::new(starts.with_timezone("UTC"))

@@ -56,14 +56,22 @@ struct Total {
 }
 
 impl Total {
+    #[inline]
     fn add(&mut self, other: Total) {
-        let sum = self.integers.checked_add(other.integers);
-        let beyond = sum.is_none().then_some(other.integers as f64);
-        self.integers = sum.unwrap_or(self.integers);
-        self.doubles =
-            [self.doubles, other.doubles, beyond].into_iter().flatten().reduce(|a, b| a + b);
+        if let Some(doubles) = other.doubles {
+            self.add_double(doubles);
+        }
+        match self.integers.checked_add(other.integers) {
+            Some(sum) => self.integers = sum,
+            None => self.add_double(other.integers as f64),
+        }
     }
 
+    fn add_double(&mut self, number: f64) {
+        self.doubles = Some(self.doubles.map_or(number, |sum| sum + number));
+    }
+
+    #[inline]
     fn of(value: Number, weight: Number) -> Total {
         match (value, weight) {
             (Number::Int(value), Number::Int(weight)) => {
@@ -122,6 +130,18 @@ impl Fold {
                     self.add_number(unit, number, *weight);
                 }
             }
+        }
+    }
+
+    /// Whether a row at a position may be the result of `first` or `last`.
+    #[inline]
+    pub(super) fn may_choose(&self, position: (i64, i64)) -> bool {
+        match &self.state {
+            State::Edge(Some((known, _))) if self.function == AggregateFunction::First => {
+                position <= *known
+            }
+            State::Edge(Some((known, _))) => position >= *known,
+            _ => true,
         }
     }
 
@@ -206,6 +226,7 @@ impl Fold {
     }
 
     /// The memory that it holds besides itself.
+    #[inline]
     pub(crate) fn heap_bytes(&self) -> usize {
         match &self.state {
             State::Edge(Some((_, Scalar::Text(text) | Scalar::Json(text)))) => text.len(),
@@ -215,83 +236,79 @@ impl Fold {
         }
     }
 
-    /// Its state, for another node or a later stage of the plan.
-    pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::new();
-        let doubles = |out: &mut Vec<u8>, numbers: &mut dyn Iterator<Item = f64>| {
-            write_part(out, |out| out.extend(numbers.flat_map(f64::to_le_bytes)));
-        };
-        write_part(&mut out, |out| self.unit.of(Number::Int(0)).encode(out));
+    /// Appends its state, for another node or a later stage of the plan.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        write_part(out, |out| self.unit.of(Number::Int(0)).encode(out));
         match &self.state {
             State::Sum(Total { integers, doubles: sum }, weights) => {
-                doubles(&mut out, &mut std::iter::once(*weights).chain(*sum));
-                write_part(&mut out, |out| out.extend(integers.to_le_bytes()));
+                write_doubles(out, std::iter::once(weights).chain(sum));
+                write_part(out, |out| out.extend(integers.to_le_bytes()));
             }
-            State::Moments(moments) => doubles(&mut out, &mut moments.iter().copied()),
+            State::Moments(moments) => write_doubles(out, moments),
             State::Extreme(None) | State::Edge(None) => {}
             State::Extreme(Some(number)) => {
-                write_part(&mut out, |out| Scalar::Number(*number).encode(out));
+                write_part(out, |out| Scalar::Number(*number).encode(out));
             }
             State::Edge(Some(((time, place), value))) => {
                 for part in [value, &Scalar::int(*time), &Scalar::int(*place)] {
-                    write_part(&mut out, |out| part.encode(out));
+                    write_part(out, |out| part.encode(out));
                 }
             }
-            State::Distinct(values, _) => {
-                for text in values {
-                    write_part(&mut out, |out| Scalar::Text((**text).into()).encode(out));
-                }
-            }
+            State::Distinct(..) => unreachable!("a plan counts these in `DistinctGroups`"),
             State::Values(values, weighted) => {
-                doubles(&mut out, &mut values.recent().iter().copied());
-                doubles(
-                    &mut out,
-                    &mut weighted.iter().flat_map(|(value, weight)| [*value, *weight]),
-                );
-                values.runs().for_each(|run| write_part(&mut out, |out| out.extend(run)));
+                write_doubles(out, values.recent());
+                write_doubles(out, weighted.iter().flat_map(|(value, weight)| [value, weight]));
+                values.runs().for_each(|run| write_part(out, |out| out.extend(run)));
             }
         }
-        out
     }
 
     /// Adds the rows of a state that [`Fold::encode`] wrote; none if it has none.
     pub(super) fn merge_encoded(&mut self, bytes: &[u8]) -> Option<()> {
-        let doubles = |part: &[u8]| -> Vec<f64> {
-            part.as_chunks().0.iter().copied().map(f64::from_le_bytes).collect()
-        };
         let integer = |part| match Scalar::decode(part) {
             Scalar::Number(Number::Int(number)) => Some(number),
             _ => None,
         };
         let mut parts = parts(bytes);
         let (unit, _) = quantity(&Scalar::decode(parts.next()?))?;
-        let state = match &mut self.state {
-            State::Sum(..) => {
-                let numbers = doubles(parts.next()?);
+        let first = parts.next()?;
+        self.unit = self.unit.max(unit);
+
+        let mut doubles = doubles_in(first);
+        match &mut self.state {
+            State::Sum(total, weights) => {
+                *weights += doubles.next()?;
                 let integers = i128::from_le_bytes(parts.next()?.try_into().ok()?);
-                State::Sum(Total { integers, doubles: numbers.get(1).copied() }, *numbers.first()?)
+                total.add(Total { integers, doubles: doubles.next() });
             }
-            State::Moments(_) => State::Moments(doubles(parts.next()?).try_into().ok()?),
-            State::Extreme(_) => State::Extreme(Scalar::decode(parts.next()?).number()),
+            State::Moments(moments) => {
+                join_moments(moments, [doubles.next()?, doubles.next()?, doubles.next()?]);
+            }
+            State::Extreme(_) => self.add(&Sample::of(Scalar::decode(first))),
             State::Edge(_) => {
-                let value = Scalar::decode(parts.next()?).into_owned();
-                State::Edge(Some(((integer(parts.next()?)?, integer(parts.next()?)?), value)))
+                let position = (integer(parts.next()?)?, integer(parts.next()?)?);
+                self.add(&Sample { position, ..Sample::of(Scalar::decode(first)) });
             }
-            State::Distinct(..) => {
-                parts.for_each(|part| self.add(&Sample::of(Scalar::decode(part))));
-                return Some(());
+            State::Distinct(..) => unreachable!("a plan counts these in `DistinctGroups`"),
+            State::Values(values, weighted) => {
+                doubles.for_each(|value| values.push(value));
+                let mut pairs = doubles_in(parts.next()?);
+                weighted.extend(std::iter::from_fn(|| pairs.next().zip(pairs.next())));
+                parts.for_each(|run| values.push_run(run));
             }
-            State::Values(own, _) => {
-                let mut values = PackedValues::default();
-                doubles(parts.next()?).into_iter().for_each(|value| values.push(value));
-                let pairs = doubles(parts.next()?);
-                parts.for_each(|run| own.push_run(run));
-                State::Values(values, pairs.as_chunks().0.iter().map(|[a, b]| (*a, *b)).collect())
-            }
-        };
-        self.merge(&Fold { function: self.function, unit, state });
+        }
         Some(())
     }
+}
+
+fn write_doubles<'a>(out: &mut Vec<u8>, numbers: impl IntoIterator<Item = &'a f64>) {
+    write_part(out, |out| {
+        numbers.into_iter().for_each(|number| out.extend_from_slice(&number.to_le_bytes()));
+    });
+}
+
+fn doubles_in(part: &[u8]) -> impl Iterator<Item = f64> {
+    part.as_chunks().0.iter().copied().map(f64::from_le_bytes)
 }
 
 /// Joins the moments of two sets (Chan, Golub and LeVeque, 1979). A sum of squares would lose the

@@ -3,8 +3,8 @@
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 
-use arrow::array::{Array as _, ArrayRef, AsArray as _, BinaryViewArray, BooleanArray};
-use arrow::datatypes::{DataType, Float64Type, Int64Type};
+use arrow::array::{Array as _, ArrayRef, BinaryViewBuilder, BooleanArray, new_empty_array};
+use arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{
@@ -12,9 +12,10 @@ use datafusion::logical_expr::{
     Volatility, lit,
 };
 use datafusion::physical_expr::expressions::Literal;
-use needle_storage::model::{Number, ScalarBuilder, Unit};
+use needle_storage::model::{Number, NumberColumn, ScalarBuilder};
 
 use super::column::Values;
+use super::distinct_groups::DistinctGroups;
 use super::fold::{Fold, Sample};
 use crate::steps::tree::AggregateFunction;
 
@@ -85,7 +86,7 @@ struct NamedFold {
 }
 
 impl NamedFold {
-    fn groups(&self, call: &AccumulatorArgs<'_>, count: usize) -> Result<Groups> {
+    fn groups(&self, call: &AccumulatorArgs<'_>) -> Result<Box<dyn GroupsAccumulator + Sync>> {
         let mut fold = self.fold;
         if let AggregateFunction::Percentile(share) = &mut fold.function {
             let last = call.exprs.last().and_then(|last| last.downcast_ref::<Literal>());
@@ -94,7 +95,10 @@ impl NamedFold {
             };
             *share = *given;
         }
-        Ok(Groups::new(fold, count))
+        Ok(match fold.function {
+            AggregateFunction::Distinct => Box::new(DistinctGroups::new(fold)),
+            _ => Box::new(Groups::new(fold)),
+        })
     }
 }
 
@@ -128,7 +132,7 @@ impl AggregateUDFImpl for NamedFold {
     }
 
     fn accumulator(&self, call: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
-        Ok(Box::new(OneGroup(self.groups(&call, 1)?)))
+        Ok(Box::new(OneGroup::new(self.groups(&call)?)?))
     }
 
     fn groups_accumulator_supported(&self, _: AccumulatorArgs<'_>) -> bool {
@@ -139,7 +143,7 @@ impl AggregateUDFImpl for NamedFold {
         &self,
         call: AccumulatorArgs<'_>,
     ) -> Result<Box<dyn GroupsAccumulator>> {
-        Ok(Box::new(self.groups(&call, 0)?))
+        Ok(self.groups(&call)?)
     }
 }
 
@@ -152,8 +156,8 @@ struct Groups {
 }
 
 impl Groups {
-    fn new(of: FoldFunction, groups: usize) -> Groups {
-        Groups { of, folds: vec![Fold::new(of.function); groups], heap_bytes: 0 }
+    fn new(of: FoldFunction) -> Groups {
+        Groups { of, folds: Vec::new(), heap_bytes: 0 }
     }
 
     /// Calls `add` with each row and the fold of its group.
@@ -171,34 +175,36 @@ impl Groups {
     }
 
     fn add(&mut self, arguments: &[ArrayRef], rows: impl Iterator<Item = (usize, usize)>) {
-        let (values, one) = (&arguments[0], Number::Int(1));
+        use AggregateFunction::{Count, First, Last, Percentile, Rate};
         let columns = Vec::from_iter(arguments.iter().map(|array| Values::of(array)));
-        let rows = rows.filter(|(row, _)| !columns[0].is_null(*row));
-        let get = |argument: usize, row| columns[argument].get(row);
-        let is_percentile = matches!(self.of.function, AggregateFunction::Percentile(_));
-        match (arguments.len() - usize::from(is_percentile), values.data_type()) {
-            _ if self.of.takes_states => self.merge(values, rows),
-            (1, DataType::Int64) if is_percentile => {
-                let numbers = values.as_primitive::<Int64Type>().values();
-                self.change(rows, |fold, row| {
-                    fold.add_number(Unit::None, Number::Int(numbers[row]), one);
-                });
+        let values = columns[0];
+        let rows = rows.filter(|(row, _)| !values.is_null(*row));
+        let function = self.of.function;
+        if self.of.takes_states {
+            return self.merge(&arguments[0], rows);
+        }
+
+        // The last argument of a percentile is its share.
+        let further = &columns[1..columns.len() - usize::from(matches!(function, Percentile(_)))];
+        match further {
+            [] => {
+                let reads_numbers = !matches!(function, Count | Rate | First | Last);
+                match reads_numbers.then(|| NumberColumn::of(&arguments[0])).flatten() {
+                    Some(NumberColumn { unit, numbers }) => self.change(rows, |fold, row| {
+                        fold.add_number(unit, numbers.get(row), Number::Int(1));
+                    }),
+                    None => self.change(rows, |fold, row| fold.add(&Sample::of(values.get(row)))),
+                }
             }
-            (1, DataType::Float64) if is_percentile => {
-                let numbers = values.as_primitive::<Float64Type>().values();
-                self.change(rows, |fold, row| {
-                    fold.add_number(Unit::None, Number::Double(numbers[row]), one);
-                });
-            }
-            (1, _) => self.change(rows, |fold, row| fold.add(&Sample::of(get(0, row)))),
-            (2, _) => self.change(rows, |fold, row| {
-                let weight = get(1, row).number().unwrap_or(Number::Int(0));
-                fold.add(&Sample { weight, ..Sample::of(get(0, row)) });
+            [weights] => self.change(rows, |fold, row| {
+                let weight = weights.get(row).number().unwrap_or(Number::Int(0));
+                fold.add(&Sample { weight, ..Sample::of(values.get(row)) });
             }),
-            _ => self.change(rows, |fold, row| {
-                if let Some(time) = columns[1].integer(row) {
-                    let place = columns[2].integer(row).unwrap_or(0);
-                    fold.add(&Sample { position: (time, place), ..Sample::of(get(0, row)) });
+            [times, places, ..] => self.change(rows, |fold, row| {
+                let Some(time) = times.integer(row) else { return };
+                let position = (time, places.integer(row).unwrap_or(0));
+                if fold.may_choose(position) {
+                    fold.add(&Sample { position, ..Sample::of(values.get(row)) });
                 }
             }),
         }
@@ -225,7 +231,25 @@ impl Groups {
 }
 
 fn states(folds: Vec<Fold>) -> ArrayRef {
-    Arc::new(BinaryViewArray::from_iter_values(folds.into_iter().map(|fold| fold.encode())))
+    let mut states = BinaryViewBuilder::with_capacity(folds.len());
+    let mut state = Vec::new();
+    for fold in folds {
+        state.clear();
+        fold.encode(&mut state);
+        states.append_value(&state);
+    }
+    Arc::new(states.finish())
+}
+
+/// The state of each row by itself.
+pub(super) fn states_of_rows(
+    mut empty: impl GroupsAccumulator,
+    values: &[ArrayRef],
+    filter: Option<&BooleanArray>,
+) -> Result<Vec<ArrayRef>> {
+    let rows = values[0].len();
+    empty.update_batch(values, &Vec::from_iter(0..rows), filter, rows)?;
+    empty.state(EmitTo::All)
 }
 
 impl GroupsAccumulator for Groups {
@@ -267,9 +291,7 @@ impl GroupsAccumulator for Groups {
         values: &[ArrayRef],
         filter: Option<&BooleanArray>,
     ) -> Result<Vec<ArrayRef>> {
-        let (mut each, rows) = (Groups::new(self.of, 0), values[0].len());
-        each.update_batch(values, &(0..rows).collect::<Vec<_>>(), filter, rows)?;
-        each.state(EmitTo::All)
+        states_of_rows(Groups::new(self.of), values, filter)
     }
 
     fn size(&self) -> usize {
@@ -277,19 +299,31 @@ impl GroupsAccumulator for Groups {
     }
 }
 
-/// The fold of an aggregation without groups. DataFusion asks it for its result or its state once.
-#[derive(Debug)]
-struct OneGroup(Groups);
+/// The function of an aggregation without groups. DataFusion asks it for its result or its state
+/// once.
+struct OneGroup(Box<dyn GroupsAccumulator + Sync>);
+
+impl OneGroup {
+    fn new(mut groups: Box<dyn GroupsAccumulator + Sync>) -> Result<OneGroup> {
+        // The group has a result even without rows.
+        groups.merge_batch(&[new_empty_array(&DataType::BinaryView)], &[], 1)?;
+        Ok(OneGroup(groups))
+    }
+}
+
+impl std::fmt::Debug for OneGroup {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OneGroup")
+    }
+}
 
 impl Accumulator for OneGroup {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.0.add(values, (0..values[0].len()).map(|row| (row, 0)));
-        Ok(())
+        self.0.update_batch(values, &vec![0; values[0].len()], None, 1)
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        self.0.merge(&states[0], (0..states[0].len()).map(|row| (row, 0)));
-        Ok(())
+        self.0.merge_batch(states, &vec![0; states[0].len()], 1)
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
@@ -297,7 +331,8 @@ impl Accumulator for OneGroup {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(vec![ScalarValue::try_from_array(&states(self.0.take(EmitTo::All)), 0)?])
+        let states = self.0.state(EmitTo::All)?;
+        states.iter().map(|state| ScalarValue::try_from_array(state, 0)).collect()
     }
 
     fn size(&self) -> usize {

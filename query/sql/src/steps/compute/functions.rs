@@ -46,7 +46,8 @@ pub(super) fn call<'a>(
         let bytes = fields.values.bytes(fields.index(row));
         return Ok(Some(member(bytes, name, COMPUTED_BYTES_MAX)));
     }
-    let (first, second) = (arguments.get(0, row), arguments.all(row).nth(1));
+    let first = arguments.get(0, row);
+    let second = arguments.second(row);
     let text = |text: String| Scalar::Text(text.into());
     Ok(match function {
         Add | Subtract | Multiply | Divide | Remainder => {
@@ -105,7 +106,8 @@ fn of_labels<'a>(
     row: usize,
     made: &mut MadeBytes<'_>,
 ) -> Result<Option<Scalar<'a>>> {
-    let (first, second) = (arguments.get(0, row), arguments.all(row).nth(1).unwrap_or_default());
+    let first = arguments.get(0, row);
+    let second = arguments.second(row).unwrap_or_default();
     let texts = first.text().zip(second.text());
     Ok(match function {
         Function::MemberNamed => texts.and_then(|(json, name)| {

@@ -7,6 +7,7 @@ mod calendar;
 mod column;
 mod compiled;
 mod decimal;
+mod distinct_groups;
 mod fold;
 mod fold_function;
 mod functions;
@@ -19,7 +20,7 @@ mod template_printing;
 mod text_format;
 mod text_functions;
 
-pub(super) use arithmetic::{holds, sort_key};
+pub(super) use arithmetic::holds;
 pub(super) use calendar::{Calendar, Windows};
 pub(super) use column::Values;
 pub(super) use fold::{Fold, Sample};

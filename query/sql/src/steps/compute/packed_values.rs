@@ -64,7 +64,8 @@ impl PackedValues {
     /// The value with this index in ascending order, and the next one, or itself if it is the last.
     pub(super) fn at(&self, rank: usize) -> (f64, f64) {
         let (low, high) = self.bounds(rank);
-        let (mut up_to_low, mut between) = (0, Vec::new());
+        let mut up_to_low = 0;
+        let mut between = Vec::with_capacity(self.recent.len());
         self.iter().for_each(|value| match low.is_some_and(|low| value.total_cmp(&low).is_le()) {
             true => up_to_low += 1,
             false if high.is_none_or(|high| value.total_cmp(&high).is_lt()) => between.push(value),

@@ -51,7 +51,7 @@ impl Operation {
                 Some((test, literal)) => {
                     (!test.matches_value(&first)).then(|| (0, why_not_compared(literal)))
                 }
-                None => self.why_skipped(&first, operands.all(row).nth(1).as_ref()),
+                None => self.why_skipped(&first, operands.second(row).as_ref()),
             };
             counts.has_counted |= skip.is_none();
             skip.into_iter().for_each(|skip| *counts.skipped.entry(skip).or_default() += 1);

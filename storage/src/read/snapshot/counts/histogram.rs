@@ -1,11 +1,11 @@
 //! Counts records by time and by the values of a facet, without converting rows to records.
 
-use std::collections::HashMap;
 use std::iter::repeat_n;
 
 use serde::{Deserialize, Serialize};
 
 use super::distinct::DistinctValues;
+use super::text_numbers::TextNumbers;
 use crate::model::{RecordsView, UnixNanos};
 use crate::predicate::{
     Facet, FacetValues, Field, Predicate, RequiredColumns, TIME_COLUMNS, TextTest, deciding,
@@ -203,7 +203,8 @@ pub(crate) struct HistogramCollector<'h> {
 /// The groups so far, with the numbers assigned to their values.
 #[derive(Clone)]
 struct Groups {
-    numbers: HashMap<String, u32, ahash::RandomState>,
+    /// The values of the groups from [`FIRST_NAMED`] on.
+    named: TextNumbers,
     /// By number, then by bucket.
     counts: Vec<u64>,
     /// The same; empty without [`Measure::Integers`].
@@ -216,11 +217,12 @@ struct Groups {
 /// The group numbers of records without a value, and of values above the memory limit.
 const WITHOUT: u32 = 0;
 const BEYOND: u32 = 1;
+const FIRST_NAMED: u32 = 2;
 
 impl Groups {
     fn new(buckets: usize, has_integers: bool) -> Groups {
         Groups {
-            numbers: HashMap::default(),
+            named: TextNumbers::default(),
             counts: vec![0; 2 * buckets],
             integers: vec![IntegerStats::EMPTY; if has_integers { 2 * buckets } else { 0 }],
             distinct: DistinctValues::default(),
@@ -232,7 +234,7 @@ impl Groups {
     /// The number of the group of a value.
     #[inline]
     fn number(&mut self, value: &str) -> u32 {
-        self.numbers.get(value).copied().unwrap_or_else(|| self.add_group(value))
+        self.named.find(value).map_or_else(|| self.add_group(value), |at| FIRST_NAMED + at)
     }
 
     fn add_group(&mut self, value: &str) -> u32 {
@@ -244,8 +246,7 @@ impl Groups {
             return BEYOND;
         }
         self.bytes = bytes;
-        let number = (self.counts.len() / self.buckets) as u32;
-        self.numbers.insert(value.to_owned(), number);
+        let number = FIRST_NAMED + self.named.add(value);
         self.counts.extend(repeat_n(0, self.buckets));
         self.integers.extend(repeat_n(IntegerStats::EMPTY, more_integers));
         number
@@ -271,9 +272,7 @@ impl Groups {
 
     /// The numbers and the values of the groups, in the order of their first rows.
     fn values(&self) -> impl Iterator<Item = (u32, Option<&str>)> {
-        let named = self.numbers.iter().map(|(value, number)| (*number, Some(value.as_str())));
-        let mut named = Vec::from_iter(named);
-        named.sort_unstable_by_key(|(number, _)| *number);
+        let named = (FIRST_NAMED..).zip(self.named.iter().map(Some));
         [(WITHOUT, None)].into_iter().chain(named)
     }
 
