@@ -49,10 +49,10 @@ pub use read::snapshot::{
     DerivedRowVisitor, DistinctValues, ExcludedRecords, FieldComparison, FieldProfile,
     FoundRecords, FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram,
     HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, Measure, PageMemory, PartialResult,
-    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, Rollup, RollupContent,
-    ScanBySegment, ScanProgress, Search, SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart,
-    SnapshotVersion, StoredSize, Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts,
-    ValueCounts,
+    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, ReusableResult,
+    ReusableResults, Rollup, RollupContent, ScanBySegment, ScanProgress, Search,
+    SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion, StoredSize,
+    Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts, ValueCounts,
 };
 pub use read::table::{
     ColumnFile, ColumnPredicate, ColumnValues, RecordColumn, ScanPartition, TableColumn, TableScan,

@@ -59,6 +59,21 @@ pub(crate) struct StoreState {
     /// How often the tombstones were replaced. Equal ones count too: another node may have added
     /// and removed a tombstone in between.
     pub(crate) deletion_epoch: u64,
+    /// How often shards were removed whose records are not all in other ones.
+    pub(crate) removal_epoch: u64,
+}
+
+/// Whether some new shards have all records of the removed ones, as after a merge. In a cluster,
+/// one change may also have a flush, so the numbers of rows alone do not tell.
+fn keeps_records(removed: &[Arc<ShardMeta>], added: &[Arc<ShardMeta>]) -> bool {
+    let rows = |shards: &[Arc<ShardMeta>]| shards.iter().map(|shard| shard.rows).sum::<u64>();
+    let is_within = |old: &ShardMeta, new: &ShardMeta| {
+        old.signal == new.signal
+            && (new.time_min <= old.time_min && old.time_max <= new.time_max)
+            && (new.record_min <= old.record_min && old.record_max <= new.record_max)
+    };
+    rows(removed) <= rows(added)
+        && removed.iter().all(|old| added.iter().any(|new| is_within(old, new)))
 }
 
 /// Records that are not yet in shards, in order of acceptance.
@@ -281,6 +296,7 @@ impl StoreState {
     /// Replaces all shards that queries read.
     pub(crate) fn set_shards(&mut self, shards: &[Arc<ShardMeta>]) {
         (self.shards, self.tenants) = Default::default();
+        self.removal_epoch += 1;
         self.change_shards(&[], shards);
     }
 
@@ -296,6 +312,7 @@ impl StoreState {
                 .for_each(|it| changes.entry(&it.tenant).or_default()[side].push(it.clone()));
         }
         for (tenant, [removed, added]) in changes {
+            self.removal_epoch += u64::from(!keeps_records(&removed, &added));
             let own = self.tenants.remove(tenant).unwrap_or_default().changed(&removed, &added);
             self.tenants.extend((!own.is_empty()).then(|| (tenant.clone(), Arc::new(own))));
         }

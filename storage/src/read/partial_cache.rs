@@ -40,7 +40,8 @@ struct Entries {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Key {
-    segment: CacheKey,
+    /// None for a result that has a [read set](crate::ReusableResults).
+    segment: Option<CacheKey>,
     question: [u64; 2],
 }
 
@@ -85,7 +86,8 @@ impl PartialCache {
         let file = CacheKey::of_file(path);
         let mut entries = self.entries.lock();
         let keys = entries.results.iter().map(|(key, _)| *key);
-        for key in Vec::from_iter(keys.filter(|key| key.segment.is_in_file_of(&file))) {
+        let is_of_file = |key: &Key| key.segment.is_some_and(|it| it.is_in_file_of(&file));
+        for key in Vec::from_iter(keys.filter(is_of_file)) {
             let removed = entries.results.pop(&key);
             entries.bytes -= removed.map_or(0, |entry| entry.bytes);
         }
@@ -108,12 +110,26 @@ impl CachedQuestion {
         segment: &ShardMeta,
         variant: impl Hash,
     ) -> Option<Arc<T>> {
-        let key = self.key(segment, variant);
+        self.used(self.key(Some(segment), variant))?.downcast().ok()
+    }
+
+    /// A result of no segment. The caller checks it, and then calls [`Self::count_use`].
+    pub(crate) fn peek_whole<T: Any + Send + Sync>(&self, variant: impl Hash) -> Option<Arc<T>> {
+        let key = self.key(None, variant);
+        self.cache.entries.lock().results.peek(&key)?.result.clone().downcast().ok()
+    }
+
+    /// Notes that the query uses a result of no segment.
+    pub(crate) fn count_use(&self, variant: impl Hash) {
+        self.used(self.key(None, variant));
+    }
+
+    fn used(&self, key: Key) -> Option<Arc<dyn Any + Send + Sync>> {
         let mut entries = self.cache.entries.lock();
         let entry = entries.results.get(&key)?;
         self.bytes.fetch_add(entry.bytes, Ordering::Relaxed);
         self.cache.hits.inc();
-        entry.result.clone().downcast().ok()
+        Some(entry.result.clone())
     }
 
     /// The memory that a further result may have.
@@ -135,13 +151,26 @@ impl CachedQuestion {
         result: Arc<T>,
         bytes: usize,
     ) {
+        self.insert(self.key(Some(segment), variant), result, bytes);
+    }
+
+    /// The same for a result of no segment.
+    pub(crate) fn put_whole<T: Any + Send + Sync>(
+        &self,
+        variant: impl Hash,
+        result: Arc<T>,
+        bytes: usize,
+    ) {
+        self.insert(self.key(None, variant), result, bytes);
+    }
+
+    fn insert(&self, key: Key, result: Arc<dyn Any + Send + Sync>, bytes: usize) {
         if bytes >= self.room_bytes() {
             return self.close();
         }
         let bytes = bytes + ENTRY_BYTES;
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
 
-        let key = self.key(segment, variant);
         let mut entries = self.cache.entries.lock();
         if entries.deletion_epoch != self.deletion_epoch {
             return;
@@ -156,10 +185,10 @@ impl CachedQuestion {
         }
     }
 
-    fn key(&self, segment: &ShardMeta, variant: impl Hash) -> Key {
+    fn key(&self, segment: Option<&ShardMeta>, variant: impl Hash) -> Key {
         let hashers = self.cache.hashers.each_ref();
         let question = hashers.map(|hasher| hasher.hash_one((self.hashes, &variant)));
-        Key { segment: segment.cache_key(), question }
+        Key { segment: segment.map(ShardMeta::cache_key), question }
     }
 }
 

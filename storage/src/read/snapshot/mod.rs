@@ -3,6 +3,7 @@
 mod column_scan;
 mod counts;
 mod progress;
+mod read_set;
 mod records;
 mod reuse;
 mod rollups;
@@ -50,6 +51,8 @@ pub use counts::histogram::{
 pub use counts::templates::{FoundTemplates, TemplateScan};
 pub use counts::usage::StoredSize;
 pub use progress::ScanProgress;
+use read_set::{NewRecords, Origin, ReadSet};
+pub use read_set::{ReusableResult, ReusableResults};
 pub use records::by_id::HeaderProjection;
 pub use records::by_sequence::{MatchesByPredicate, RecordsSince};
 pub use records::derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
@@ -118,6 +121,8 @@ pub type PageMemory = dyn Fn(usize) -> bool + Send + Sync;
 /// They call `cancelled` between steps.
 #[derive(Clone)]
 pub struct Snapshot {
+    /// None for records that are in no store.
+    origin: Option<Origin>,
     batches: Vec<Batch>,
     shards: Arc<ShardList>,
     next_record: RecordId,
@@ -126,6 +131,10 @@ pub struct Snapshot {
     hidden: HiddenRows,
     /// The [epoch](crate::Store::deletion_epoch) at which it was taken.
     deletion_epoch: u64,
+    /// While a reusable result is computed: what it has read.
+    read_set: Option<Arc<Mutex<ReadSet>>>,
+    /// The records that reusable results were last checked against.
+    new_records: Arc<Mutex<Option<NewRecords>>>,
     /// Data that could not be read at the start.
     damaged: Vec<String>,
     /// That data, and records that are still to be replayed.
@@ -203,14 +212,23 @@ impl Snapshot {
     ) -> Snapshot {
         let here = state.batches().filter(|batch| batch.tenant == *tenant).cloned();
         let in_log = state.held_by_others.iter().filter(|it| it.summary.tenant == *tenant).cloned();
+        let batches = Vec::from_iter(here.map(Batch::Here).chain(in_log.map(Batch::InLog)));
+        let shards = state.shards_of(tenant);
         Snapshot {
-            batches: here.map(Batch::Here).chain(in_log.map(Batch::InLog)).collect(),
-            shards: state.shards_of(tenant),
+            origin: Some(Origin {
+                tenant: tenant.clone(),
+                removal_epoch: state.removal_epoch,
+                sources: (batches.len(), shards.len()),
+            }),
+            batches,
+            shards,
             next_record: state.next_record,
             cache,
             id_index,
             hidden: HiddenRows { tombstones: state.tombstones_of(tenant), filter: None },
             deletion_epoch: state.deletion_epoch,
+            read_set: None,
+            new_records: Arc::default(),
             damaged: state.damaged_of(tenant),
             unreadable: state.unreadable_of(tenant),
             is_outdated: state.outdated.is_some(),
@@ -232,6 +250,7 @@ impl Snapshot {
     #[must_use]
     pub fn filtered(mut self, filter: Option<RecordFilter>) -> Snapshot {
         self.hidden.filter = filter;
+        self.new_records = Arc::default();
         self
     }
 
@@ -313,6 +332,12 @@ impl Snapshot {
             hits.retain(|hit| covered.contains(hit.place.0));
             more &= hits.len() == search.limit;
         }
+
+        // A record after a full page does not change it.
+        let last = hits.last().filter(|_| more && search.ascending);
+        let end = last.map(|last| last.place.0.saturating_add_signed(1)).or(search.end);
+        self.note_times(&search.predicate, TimeRange(search.start, end));
+
         let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
         Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
     }
@@ -384,11 +409,9 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         visit: &'a mut RowVisitor<'a>,
     ) -> Result<Coverage, ReadError> {
-        let mut sink = TimeBounded {
-            range: TimeRange(look.start, look.end),
-            needs_time: look.needs_time(),
-            visit,
-        };
+        let range = TimeRange(look.start, look.end);
+        self.note_times(look.predicate, range);
+        let mut sink = TimeBounded { range, needs_time: look.needs_time(), visit };
         self.sweep(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
 
@@ -428,6 +451,7 @@ impl Snapshot {
         histogram: &Histogram,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<HistogramCounts, ReadError> {
+        self.note_times(&histogram.predicate, histogram.range());
         let mut bars = HistogramCollector::new(histogram);
         let question = bars.question();
         let sharing = Sharing::new(histogram, HistogramCollector::add_remote);

@@ -23,6 +23,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
     let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
     let id_index = MeteredIdIndex::open(objects.clone(), Metrics::default());
     Snapshot {
+        origin: None,
         batches: Vec::new(),
         shards: Arc::default(),
         next_record: RecordId(0),
@@ -30,6 +31,8 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         id_index: Arc::new(id_index.expect("an empty folder in memory can be listed")),
         hidden: Default::default(),
         deletion_epoch: 0,
+        read_set: None,
+        new_records: Arc::default(),
         damaged: Vec::new(),
         unreadable: Vec::new(),
         is_outdated: false,

@@ -100,6 +100,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         take: &mut dyn FnMut(Record, Option<RecordPlace>),
     ) -> Result<Coverage, ReadError> {
+        self.note_ids(terms);
         let mut coverage = self.coverage_of_parts();
         let mut left = outline.whole_max as u64;
         let read = self.batch_read_of(terms, None);
@@ -146,6 +147,7 @@ impl Snapshot {
 
     /// The number of records that have one of the ids and were accepted before `until`.
     pub fn count_with(&self, terms: &[IdTerm], until: RecordId) -> (u64, Coverage) {
+        self.note_ids(terms);
         let is_later = |record_id| record_id >= until;
         let (mut count, mut coverage) = (0, self.coverage_of_parts());
         let columns = RequiredColumns::default().with(&[column::RECORD_ID]);

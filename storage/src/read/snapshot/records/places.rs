@@ -108,6 +108,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         visit: &mut PlacedRowVisitor<'_>,
     ) -> Result<Coverage, ReadError> {
+        self.note_times(look.predicate, TimeRange(look.start, look.end));
         let mut sink = Placed { look, source: RecordSource::Memory(0), visit };
         self.sweep_stored(look.predicate, look.columns(), cancelled, (&mut sink, None))
     }
@@ -120,6 +121,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         visit: &mut PlacedRowVisitor<'_>,
     ) -> Result<Coverage, ReadError> {
+        self.note_ids(look.terms);
         let is_wanted = |view: &RecordsView<'_>, row: u32| {
             look.except.is_empty() || !look.except.contains(&view.time(row as usize))
         };
