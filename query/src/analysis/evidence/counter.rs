@@ -206,7 +206,12 @@ impl<R: BulkReader> Attempt<'_, R> {
 
     /// The relations that leave out the strays. They are empty if the conditions are enough.
     fn needed_relations(&self, matches: &Matches<'_>, period: &Period<'_>) -> Relations {
-        let tolerated = if period.count > self.stitched_max() { STRAYS_SHARE_MAX } else { 0.0 };
+        // A small sample may lack the strays by chance, so its standard error counts against it.
+        let standard_error = (STRAYS_SHARE_MAX / self.wanted.len() as f64).sqrt();
+        let tolerated = match period.count > self.stitched_max() {
+            true => (STRAYS_SHARE_MAX - standard_error).max(0.0),
+            false => 0.0,
+        };
         let relations = self.draft.relations(&matches.chosen);
         let are_needed = !relations.tests.is_empty()
             && (self.draft.symptom.is_none() || self.wrong_share(period.records) > tolerated);
