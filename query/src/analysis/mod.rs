@@ -34,6 +34,7 @@ mod requests;
 mod scope;
 mod sentences;
 mod silence;
+mod slice_requests;
 mod slices;
 mod source;
 #[cfg(test)]

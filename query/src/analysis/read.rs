@@ -7,10 +7,9 @@
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 
-use needle_sql::steps::Seeds;
 use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::{Comparison, Field, Predicate};
-use needle_storage::{Coverage, ReadError, Search};
+use needle_storage::{Coverage, ReadError, ReusableResults, Search};
 
 use super::causes::{Periods, Request, Timeline};
 use super::counts::{Counter, Counts, Member, Risen, Strata};
@@ -28,6 +27,8 @@ const SLICES: [u64; 3] = [12, 6, 1];
 const WHOLE_PARTS: [u64; 3] = [1, 2, 12];
 /// Otherwise its slices have this part.
 const SLICED_PARTS: [u64; 3] = [8, 10, 60];
+/// A period with as many records as the budget is read in up to so many slices.
+const WHOLE_SLICES: u64 = 12;
 /// So many different times of rises get slices of their own.
 const TIMES_WITH_SLICES: usize = 4;
 /// The strongest rise of each gets usual requests of its service, as do so many of all.
@@ -47,6 +48,7 @@ pub(super) struct Sample {
 struct Collector<'a, R> {
     source: &'a Source<'a, R>,
     reader: RequestReader<'a, R>,
+    known_slices: ReusableResults<'a>,
     strata: &'a Strata,
     requests: Vec<Read>,
     /// The records of all journeys of slices so far, and the matches that have led to them.
@@ -66,7 +68,7 @@ pub(super) fn sample(
         let records = RecordCounter { reader: *reader, coverage: &mut coverage }
             .count(&Predicate::All, period)?;
         slicers.push(match records <= budget.0 / WHOLE_PARTS[at] {
-            true => Slicer::whole(period.clone()),
+            true => Slicer::whole(period.clone(), records * WHOLE_SLICES / budget.0),
             false => Slicer::new(period.clone(), SLICES[at], budget.0 / SLICED_PARTS[at]),
         });
     }
@@ -86,8 +88,16 @@ pub(super) fn sample(
     let rises = Vec::from_iter(chosen.map(|at| rises[at]));
 
     let reader = RequestReader::new(source, &counts.new_errors, coverage);
-    let mut all =
-        Collector { source, reader, strata: &strata, requests: Vec::new(), records: 0, matches: 0 };
+    let known_slices = source.reader.reusable("requests of slices", predicate);
+    let mut all = Collector {
+        source,
+        reader,
+        known_slices,
+        strata: &strata,
+        requests: Vec::new(),
+        records: 0,
+        matches: 0,
+    };
     all.read_picks()?;
     // The periods take turns, so that each has a part of its slices at a deadline.
     let turns = slicers.iter().flat_map(|slicer| (0..slicer.buckets()).map(move |at| (at, slicer)));
@@ -146,28 +156,15 @@ impl<R: BulkReader> Collector<'_, R> {
         Ok(())
     }
 
-    /// Adds the requests whose first match is in a slice. So a long one is not more likely.
+    /// Adds the requests of a slice.
     fn read_slice(&mut self, slice: &Slice, is_whole: bool) -> Result<(), ReadError> {
-        let predicate = &self.source.predicate;
-        let Range { start, end } = slice.time;
-        let mut seeds = Seeds { predicate: predicate.clone(), start: Some(start), end: Some(end) };
-        let mut all = self.reader.without_ids(&seeds)?;
-        let weight = slice.weight();
-        if weight > 1.0 {
-            let (first, matches) = self.reader.counter().first_matches(predicate, &slice.time)?;
-            seeds.predicate = first;
-            self.matches += matches;
-        }
-        let earliest = if matches!(predicate, Predicate::All) { start } else { UnixNanos::MIN };
-        let journeys = self.reader.journeys(&seeds, earliest)?;
-        self.records += journeys.iter().map(|read| read.request.records.len() as u64).sum::<u64>();
-        self.matches +=
-            journeys.iter().filter(|_| weight <= 1.0).map(|read| read.matches).sum::<u64>();
-        all.extend(journeys.into_iter().filter(|read| slice.time.contains(&read.request.time)));
-        for mut read in all {
+        let found = self.reader.of_slice(slice, &self.known_slices)?;
+        self.records += found.records;
+        self.matches += found.matches;
+        for mut read in found.requests {
             let request = &mut read.request;
             request.time = slice.stretched(request.time);
-            request.weight = weight;
+            request.weight = slice.weight();
             match Self::memberships(self.strata, &read).first() {
                 // A pick stands for it.
                 Some(_) if !is_whole => continue,

@@ -19,23 +19,25 @@ use crate::rollups::totals::HAS_DURATION;
 use crate::stitch::NodeRecords;
 
 /// Exporters send a span some seconds after its end, and log shippers may take longer.
-const ARRIVAL_NS: u64 = 30_000_000_000;
+pub(super) const ARRIVAL_NS: u64 = 30_000_000_000;
 
 type DetailsById = HashMap<RecordId, Details, ahash::RandomState>;
 
 /// A request as it was read: with the time of its first matching record, and the weight 1.
+#[derive(Clone)]
 pub(super) struct Read {
     pub(super) request: Request,
     /// How many of its records match the query.
     pub(super) matches: u64,
+    pub(super) end: UnixNanos,
     pub(super) unserved: Option<Unserved>,
 }
 
 pub(super) struct RequestReader<'a, R> {
-    reader: &'a R,
-    predicate: &'a Predicate,
-    now: UnixNanos,
-    new_errors: &'a HashSet<RecordId, ahash::RandomState>,
+    pub(super) reader: &'a R,
+    pub(super) predicate: &'a Predicate,
+    pub(super) now: UnixNanos,
+    pub(super) new_errors: &'a HashSet<RecordId, ahash::RandomState>,
     pub(super) names: Names,
     pub(super) coverage: Coverage,
 }
@@ -55,6 +57,11 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             names: Names::default(),
             coverage,
         }
+    }
+
+    /// A reader of the same requests from other records. It has no names yet.
+    pub(super) fn beside<'b>(&'b self, reader: &'b R) -> RequestReader<'b, R> {
+        RequestReader { reader, names: Names::default(), coverage: Coverage::default(), ..*self }
     }
 
     pub(super) fn counter(&mut self) -> RecordCounter<'_, R> {
@@ -146,7 +153,8 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             records,
             ..Request::default()
         };
-        Some(Read { request, matches: matching.count() as u64, unserved: journey.unserved })
+        let matches = matching.count() as u64;
+        Some(Read { request, matches, end: journey.extent.1, unserved: journey.unserved })
     }
 
     /// The logs without ids among some seeds. Each counts as a request.
@@ -195,7 +203,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                     records: vec![view.record_id(row)],
                     ..Request::default()
                 };
-                all.push(Read { request, matches: 1, unserved: None });
+                all.push(Read { request, matches: 1, end: time, unserved: None });
             }
         })?;
         self.coverage.include(coverage);

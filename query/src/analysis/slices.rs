@@ -1,5 +1,9 @@
 //! Chooses slices of time whose requests stand for a period. Shards are sorted by time, so a slice
 //! costs its own size, and a sample by ids would read everything.
+//!
+//! Slices begin at times that are round in binary nanoseconds, and have round lengths. So they stay
+//! in place while a time range moves, and their requests can be reused. No clock counts in such
+//! units, so a periodic job is neither in all slices nor in none.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -17,9 +21,8 @@ const TESTED_PER_STITCHED: u64 = 64;
 /// An id is looked for in the time of so many slices before its own.
 const SLICES_BEFORE: i64 = 12;
 const LOOK_BACK_MAX_NS: i64 = 10_000_000_000;
-/// The fraction of the golden ratio. Its multiples place the slices, so that no periodic job is in
-/// all of them or in none.
-const GOLDEN: f64 = 0.618_033_988_749_895;
+/// The length of a slice has so many bits after its first one.
+const LENGTH_BITS: u32 = 2;
 
 /// Divides a period into buckets, and takes one slice of each.
 #[derive(Debug)]
@@ -109,8 +112,16 @@ impl<R: BulkReader> RecordCounter<'_, R> {
 }
 
 impl Slicer {
-    pub(super) fn whole(period: Range<UnixNanos>) -> Slicer {
-        Slicer { borders: vec![period.start, period.end], records_max: None }
+    /// Slices without gaps, with up to about so many borders between them.
+    pub(super) fn whole(period: Range<UnixNanos>, borders: u64) -> Slicer {
+        let length_ns = period.end.0 - period.start.0;
+        let step_ns = length_ns.checked_div(borders).and_then(u64::checked_next_power_of_two);
+        let next = |time: &UnixNanos| {
+            let next = UnixNanos((time.0 / step_ns? + 1).checked_mul(step_ns?)?);
+            (next < period.end).then_some(next)
+        };
+        let starts = std::iter::successors(Some(period.start), next);
+        Slicer { borders: starts.chain([period.end]).collect(), records_max: None }
     }
 
     /// So many slices, with about `records` together.
@@ -158,18 +169,20 @@ impl Slicer {
         };
         let bucket_ns = bucket.end.0 - bucket.start.0;
         let of_width = |width_ns: u64| {
-            let place = (bucket_ns - width_ns) as f64 * ((number + 1) as f64 * GOLDEN).fract();
-            let start = bucket.start.0 + (place as u64).min(bucket_ns - width_ns);
+            let start = roundest(bucket.start.0, bucket.end.0 - width_ns);
             UnixNanos(start)..UnixNanos(start + width_ns)
         };
         let records = counter.count(&Predicate::All, &bucket)?;
         let is_filtered = !matches!(predicate, Predicate::All);
         let tested_max = records_max * if is_filtered { TESTED_PER_STITCHED } else { 1 };
-        let mut width_ns = share(bucket_ns, tested_max, records);
+        let round = |width_ns| {
+            if width_ns < bucket_ns { rounded(width_ns).min(bucket_ns) } else { width_ns }
+        };
+        let mut width_ns = round(share(bucket_ns, tested_max, records));
         let matches_max = (records_max / records_per_match).max(1);
         let matches = counter.count(predicate, &of_width(width_ns))?;
         if matches > 2 * matches_max {
-            width_ns = share(width_ns, matches_max, matches);
+            width_ns = round(share(width_ns, matches_max, matches));
         }
         // Where times are whole seconds, a shorter slice has all records of a second or none.
         if width_ns < SECOND_NS && width_ns < bucket_ns {
@@ -183,6 +196,18 @@ impl Slicer {
         }
         Ok(Slice { time: of_width(width_ns), bucket })
     }
+}
+
+/// The number above `low` and up to `high` that ends in the most zero bits.
+fn roundest(low: u64, high: u64) -> u64 {
+    let bits = (low ^ high).checked_ilog2().unwrap_or(0);
+    high >> bits << bits
+}
+
+/// The nearest round length.
+fn rounded(length_ns: u64) -> u64 {
+    let unit = 1 << length_ns.checked_ilog2().unwrap_or(0).saturating_sub(LENGTH_BITS);
+    length_ns.saturating_add(unit / 2) / unit * unit
 }
 
 /// `whole` times `part / of`, and at most `whole`.

@@ -10,7 +10,7 @@ use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
     ColumnScan, Coverage, ExcludedRecords, FieldCounts, FoundRecords, ReadError, RecordPlace,
-    ScanProgress, Search, Snapshot,
+    ReusableResults, ScanProgress, Search, Snapshot,
 };
 
 use super::memory::{Held, QueryMemory};
@@ -295,10 +295,6 @@ impl bulk::BulkReader for QueryContext {
     fn until(&self) -> RecordId {
         self.until
     }
-
-    fn is_cancelled(&self) -> bool {
-        self.cancelled_flag.load(Ordering::Relaxed) || self.lacks_memory()
-    }
 }
 
 impl NeighborReader for QueryContext {
@@ -329,7 +325,21 @@ impl NeighborReader for QueryContext {
     }
 
     fn with_cache<T>(&self, use_it: impl FnOnce(&mut Learned) -> T) -> Option<T> {
-        let has_all = !self.hides_records();
-        has_all.then(|| self.neighbor_cache.with(&self.tenant, &self.snapshot, use_it))
+        // A read set would lack the reads behind a cached result.
+        let may_cache = !self.hides_records() && !self.snapshot.notes_reads();
+        may_cache.then(|| self.neighbor_cache.with(&self.tenant, &self.snapshot, use_it))
+    }
+
+    fn reusable(&self, question: &str, predicate: &Predicate) -> ReusableResults<'_> {
+        let hidden_from = self.hides_records().then_some(self.until.0);
+        self.snapshot.reusable(&(question, hidden_from), predicate)
+    }
+
+    fn on_snapshot(&self, snapshot: Snapshot) -> QueryContext {
+        QueryContext { snapshot: Arc::new(snapshot), ..self.clone() }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.cancelled_flag.load(Ordering::Relaxed) || self.lacks_memory()
     }
 }

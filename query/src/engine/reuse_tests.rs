@@ -1,6 +1,8 @@
 //! Holds the answers of a store that reuses partial results equal to those of a store without
 //! room for them, while records arrive, merge, are deleted and expire.
 
+mod read_sets;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,10 +14,11 @@ use needle_test_support::campaign;
 use needle_test_support::random::Random;
 
 use super::QueryEngine;
+use crate::analysis::Budget;
 use crate::limits::COMPUTED_ROLLUP_ROWS_MIN;
 use crate::response::{
     AggregateRequest, CallsRequest, CompareRequest, FacetsRequest, HistogramRequest, PeerNaming,
-    Scope, SearchRequest, ServicesRequest,
+    Scope, SearchRequest, ServicesRequest, WhyRequest,
 };
 use crate::tests::test_requests::{has_partial_id, requests};
 use crate::tests::test_store::{SECOND, START, TestStore, texts};
@@ -160,6 +163,7 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
     let chart = HistogramRequest { query: query.clone(), start, end, by, ..Default::default() };
     let search = SearchRequest { query: query.clone(), start, end, limit: 9, ..Default::default() };
     let compare = CompareRequest { query: query.clone(), start, end, ..Default::default() };
+    let why = WhyRequest { query: query.clone(), start, end, ..Default::default() };
     let services = ServicesRequest { query, start, end, approximate: false };
     let graph = ServicesRequest { approximate: true, ..services.clone() };
     let calls = CallsRequest { scope: scope.clone(), target: None, limit: None };
@@ -176,6 +180,7 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
         format!("{:#?}", engine.facets(tenant, facets).await.unwrap()),
         format!("{:#?}", engine.errors(tenant, scope.clone(), None, None).await.unwrap()),
         format!("{:#?}", engine.journey_counts(tenant, scope.clone()).await.unwrap()),
+        format!("{:#?}", engine.why_within(tenant, why, Budget(1_000)).await.unwrap()),
     ]);
     all
 }

@@ -11,9 +11,9 @@ use indexmap::IndexSet;
 use needle_storage::model::labels::{LabelSourceReader, label_keys};
 use needle_storage::model::{CanonicalId, Log, Record, Signal, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, IdKind, Predicate};
-use needle_storage::{ColumnScan, ExcludedRecords, ReadError, Search};
+use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, ReusableResult, Search};
 
-use super::neighbors::{NeighborReader, SampleKey};
+use super::neighbors::NeighborReader;
 use crate::limits::{NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX};
 use crate::stitch::{
     CallGraph, CollectedRecords, RequestKind, StitchOptions, StitchedJourney, is_weak,
@@ -30,6 +30,28 @@ const SAMPLE_REQUESTS: usize = 16;
 const WINDOWS_NS: [i64; 4] = [2 * SECOND_NS, 32 * SECOND_NS, 256 * SECOND_NS, 1_536 * SECOND_NS];
 /// No longer time is scanned once a service has so many logs. The kind is then rare.
 const SCANNED_LOGS_MAX: usize = 4_096;
+
+/// Names the requests that a call graph is learned from.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct SampleKey {
+    service: Arc<str>,
+    label: Option<Arc<str>>,
+    block: UnixNanos,
+}
+
+/// The graph of a sample.
+struct LearnedGraph {
+    graph: Arc<CallGraph>,
+    coverage: Coverage,
+}
+
+impl ReusableResult for LearnedGraph {
+    const CHECKED_ROWS_MAX: u64 = 20_000;
+
+    fn bytes(&self) -> Option<usize> {
+        self.coverage.failures.is_empty().then(|| self.graph.bytes())
+    }
+}
 
 /// The call graphs that were read for some journeys.
 #[derive(Default)]
@@ -58,13 +80,14 @@ impl CallGraphs {
     ) -> Result<Arc<CallGraph>, ReadError> {
         let block = UnixNanos(kind.time.0 - kind.time.0 % BLOCK_NS);
         let key = SampleKey { service: kind.service.clone(), label: kind.label.clone(), block };
-        let cached = || read.with_cache(|it| it.call_graphs.get(&key).cloned()).flatten();
-        if let Some(graph) = self.0.get(&key).cloned().or_else(cached) {
-            return Ok(graph);
+        if let Some(graph) = self.0.get(&key) {
+            return Ok(graph.clone());
         }
 
-        let graph = Arc::new(learn_call_graph(&logs_of(read, &sample(read, &key)?)?));
-        read.with_cache(|it| it.call_graphs.insert(key.clone(), graph.clone()));
+        let known = read.reusable("call graphs", &Predicate::All);
+        let compute = |snapshot| learn(&read.on_snapshot(snapshot), &key);
+        let learned = known.get_or_compute(&key, |_| true, compute, &|| read.is_cancelled())?;
+        let graph = learned.graph.clone();
         if self.0.len() >= NEIGHBORS_CACHED_MAX {
             self.0.clear();
         }
@@ -73,8 +96,19 @@ impl CallGraphs {
     }
 }
 
+fn learn(read: &impl NeighborReader, key: &SampleKey) -> Result<LearnedGraph, ReadError> {
+    let mut coverage = Coverage::default();
+    let ids = sample(read, key, &mut coverage)?;
+    let graph = Arc::new(learn_call_graph(&logs_of(read, &ids, &mut coverage)?));
+    Ok(LearnedGraph { graph, coverage })
+}
+
 /// The ids of the first requests of a kind.
-fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<CanonicalId>, ReadError> {
+fn sample(
+    read: &impl NeighborReader,
+    key: &SampleKey,
+    coverage: &mut Coverage,
+) -> Result<IndexSet<CanonicalId>, ReadError> {
     let predicate = Predicate::And(vec![
         Predicate::Signal(Signal::Logs),
         Predicate::compare(Field::Service, Comparison::Equal, &key.service),
@@ -90,6 +124,7 @@ fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<Canoni
         after: None,
         limit: 1,
     })?;
+    coverage.include(first.coverage);
     let mut ids = IndexSet::new();
     let Some(first) = first.records.first().map(|first| first.common().time) else {
         return Ok(ids);
@@ -109,7 +144,7 @@ fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<Canoni
             also: None,
         };
         let mut found = Vec::new();
-        read.scan(&scan, &mut |view, rows| {
+        let of_scan = read.scan(&scan, &mut |view, rows| {
             scanned += rows.len();
             let labels = LabelSourceReader::new(view);
             let is_alike = |row: &usize| {
@@ -121,6 +156,7 @@ fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<Canoni
                 found.extend(id.map(|id| (view.time(row), id)));
             }
         })?;
+        coverage.include(of_scan);
 
         // A scan has no order of its own.
         found.sort_unstable();
@@ -138,6 +174,7 @@ fn sample(read: &impl NeighborReader, key: &SampleKey) -> Result<IndexSet<Canoni
 fn logs_of(
     read: &impl NeighborReader,
     ids: &IndexSet<CanonicalId>,
+    coverage: &mut Coverage,
 ) -> Result<Vec<Vec<Log>>, ReadError> {
     if ids.is_empty() {
         return Ok(Vec::new());
@@ -153,6 +190,8 @@ fn logs_of(
         }
     };
     let records_max = 4 * NEIGHBOR_RECORDS_MAX;
-    let coverage = read.few_by_ids(&terms, &ExcludedRecords::nothing(), records_max, &mut take)?;
-    Ok(if coverage.is_some() { requests } else { Vec::new() })
+    let found = read.few_by_ids(&terms, &ExcludedRecords::nothing(), records_max, &mut take)?;
+    let Some(found) = found else { return Ok(Vec::new()) };
+    coverage.include(found);
+    Ok(requests)
 }

@@ -4,20 +4,20 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use needle_storage::model::{IdTerm, Tenant, UnixNanos};
-use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, Snapshot, SnapshotVersion};
+use needle_storage::model::{IdTerm, Tenant};
+use needle_storage::predicate::Predicate;
+use needle_storage::{
+    ColumnScan, Coverage, ExcludedRecords, ReadError, ReusableResults, Snapshot, SnapshotVersion,
+};
 use parking_lot::Mutex;
 
 use super::SearchReader;
 use crate::limits::NEIGHBORS_CACHED_MAX;
 use crate::rollups::reader::Visit;
-use crate::stitch::{CallGraph, OffsetObservation, RecordVisitor};
-
-/// A call graph takes about as much memory as the offsets of so many journeys.
-const OFFSETS_PER_GRAPH: usize = 8;
+use crate::stitch::{OffsetObservation, RecordVisitor};
 
 /// What neighbors are read from.
-pub(crate) trait NeighborReader: SearchReader {
+pub(crate) trait NeighborReader: SearchReader + Sized {
     /// Calls `visit` with the rows of a scan.
     fn scan(&self, scan: &ColumnScan<'_>, visit: &mut Visit<'_>) -> Result<Coverage, ReadError>;
     /// Outlines of the records that carry one of the terms and are not in `known`, or `None` if
@@ -31,14 +31,11 @@ pub(crate) trait NeighborReader: SearchReader {
     ) -> Result<Option<Coverage>, ReadError>;
     /// Calls `use_it` with what is cached for its records, unless they have no cache.
     fn with_cache<T>(&self, use_it: impl FnOnce(&mut Learned) -> T) -> Option<T>;
-}
-
-/// Names the requests that a call graph is learned from.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct SampleKey {
-    pub(super) service: Arc<str>,
-    pub(super) label: Option<Arc<str>>,
-    pub(super) block: UnixNanos,
+    /// The results of a question about its records that match a predicate.
+    fn reusable(&self, question: &str, predicate: &Predicate) -> ReusableResults<'_>;
+    /// The same reader for the snapshot from which such a result is computed.
+    fn on_snapshot(&self, snapshot: Snapshot) -> Self;
+    fn is_cancelled(&self) -> bool;
 }
 
 /// What the neighbors in some records have shown.
@@ -46,7 +43,6 @@ pub(crate) struct SampleKey {
 pub(crate) struct Learned {
     /// By the id of a journey.
     pub(super) offsets: HashMap<String, Arc<Vec<OffsetObservation>>>,
-    pub(super) call_graphs: HashMap<SampleKey, Arc<CallGraph>>,
 }
 
 /// Caches what neighbors show until records are added or deleted. Users often open one journey
@@ -65,7 +61,7 @@ impl NeighborCache {
     ) -> T {
         let mut cached = self.0.lock();
         cached.take_if(|(own, version, learned)| {
-            let size = learned.offsets.len() + OFFSETS_PER_GRAPH * learned.call_graphs.len();
+            let size = learned.offsets.len();
             own != tenant || !version.is_of(snapshot) || size >= NEIGHBORS_CACHED_MAX
         });
         let new = || (tenant.clone(), snapshot.version(), Learned::default());

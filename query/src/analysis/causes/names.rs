@@ -29,7 +29,7 @@ impl Name {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Names {
     texts: IndexSet<Box<str>, ahash::RandomState>,
     /// The keys of attributes, with the values that they had.
@@ -55,6 +55,21 @@ impl Names {
 
     pub(crate) fn text(&self, name: Name) -> &str {
         &self.texts[name.0 as usize]
+    }
+
+    /// Adds other names, and returns what gives each of them its number here.
+    pub(crate) fn add_all(&mut self, other: &Names) -> impl Fn(Name) -> Name + use<> {
+        let names = Vec::from_iter(other.texts.iter().map(|text| self.of(text)));
+        let renamed = move |name: Name| names[name.0 as usize];
+        self.values.extend(other.values.iter().map(|(key, name)| (*key, renamed(*name))));
+        renamed
+    }
+
+    /// Its approximate memory.
+    pub(crate) fn bytes(&self) -> usize {
+        const ENTRY_BYTES: usize = 48;
+        let entries = self.texts.len() + self.values.len();
+        entries * ENTRY_BYTES + self.texts.iter().map(|text| text.len()).sum::<usize>()
     }
 
     /// Whether two messages have more than half of their words in common.

@@ -163,6 +163,46 @@ impl Request {
     pub(crate) fn above(&self, visit: u32) -> impl Iterator<Item = u32> {
         std::iter::successors(Some(visit), |visit| self.visits[*visit as usize].caller)
     }
+
+    /// Its approximate memory outside of itself.
+    pub(crate) fn bytes(&self) -> usize {
+        let of_visit = |visit: &Visit| {
+            visit.steps.capacity() * size_of::<Step>()
+                + visit.outside_calls.capacity() * size_of::<Call>()
+                + visit.failures.capacity() * size_of::<Failure>()
+        };
+        self.id.len()
+            + self.records.capacity() * size_of::<RecordId>()
+            + self.visits.capacity() * size_of::<Visit>()
+            + self.visits.iter().map(of_visit).sum::<usize>()
+    }
+
+    /// Replaces all its names, which are those of another [`Names`](super::Names).
+    pub(crate) fn rename(&mut self, renamed: &impl Fn(Name) -> Name) {
+        let rename = |name: &mut Name| *name = renamed(*name);
+        let of_failure = |failure: &mut Failure| {
+            let Failure { group, statement, reason, address, url_path, .. } = failure;
+            [group, statement, reason, address, url_path].into_iter().for_each(rename);
+        };
+        rename(&mut self.customer);
+        for visit in &mut self.visits {
+            let Visit { service, operation, upstream, process, .. } = visit;
+            let Process { instance, version, zone, machine } = process;
+            let names = [service, operation, upstream, instance, version, zone, machine];
+            names.into_iter().for_each(rename);
+            visit.failures.iter_mut().for_each(of_failure);
+            for call in visit.call.iter_mut().chain(&mut visit.outside_calls) {
+                let Call { service, name, target, statement, failure, .. } = call;
+                [service, name, target, statement].into_iter().for_each(rename);
+                failure.iter_mut().for_each(of_failure);
+            }
+            for step in &mut visit.steps {
+                if let Step::Span(name) | Step::Log(name) | Step::Callee(name) = step {
+                    rename(name);
+                }
+            }
+        }
+    }
 }
 
 /// What one service did for one call.

@@ -102,8 +102,10 @@ impl<'a, R: BulkReader> Loader<'a, R> {
     /// Follows ids until nothing is new. False if the graph becomes too large.
     pub(super) fn close(&mut self) -> Result<bool, ReadError> {
         let is_full = Cell::new(false);
-        let bounds = self.read.reader.snapshot().time_bounds().unwrap_or_default();
-        let has_all = self.loaded.contains(&bounds.0) && self.loaded.contains(&bounds.1);
+        let snapshot = self.read.reader.snapshot();
+        let is_loaded = |(first, last)| self.loaded.contains(&first) && self.loaded.contains(&last);
+        let has_all =
+            !snapshot.notes_reads() && is_loaded(snapshot.time_bounds().unwrap_or_default());
         for _ in 0..CLOSE_ROUNDS_MAX {
             self.read.check()?;
             self.graph.expand();

@@ -13,7 +13,6 @@ pub(crate) trait BulkReader: NeighborReader {
     fn snapshot(&self) -> &Snapshot;
     /// Records from this id on are left out.
     fn until(&self) -> RecordId;
-    fn is_cancelled(&self) -> bool;
     /// The memory for the ids of the records of one period.
     fn graph_bytes_max(&self) -> usize;
 }

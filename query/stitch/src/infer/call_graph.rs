@@ -76,6 +76,12 @@ pub(super) struct Timing {
 }
 
 impl CallGraph {
+    /// Its approximate memory.
+    pub fn bytes(&self) -> usize {
+        self.numbers.capacity() * size_of::<(PieceName, usize)>()
+            + self.pairs.capacity() * size_of::<((usize, usize), Timing)>()
+    }
+
     /// Adds a request.
     pub(crate) fn add(&mut self, tree: &Tree) {
         let pieces = Piece::all(tree);
