@@ -2,9 +2,9 @@
 //!
 //! Such a result belongs to no segment, because a late record of a request may be anywhere. So the
 //! snapshot notes the *read set* while the result is computed: the times that were scanned, and the
-//! ids that were looked up. The result holds until a record arrives with such a time or id, or until
-//! stored records are removed. Optimistic transactions validate their reads in the same way (Kung
-//! and Robinson, ACM TODS 6 (1981), 213-226).
+//! ids that were looked up. The result holds until a record arrives with such a time or id, or
+//! until stored records are removed. Optimistic transactions validate their reads in the same way
+//! (Kung and Robinson, ACM TODS 6 (1981), 213-226).
 
 use std::any::{Any, type_name};
 use std::borrow::Cow;
