@@ -13,20 +13,23 @@ use needle_storage::model::{Number, NumberColumn, Numbers, Scalar, Unit};
 
 use super::arithmetic::identity;
 use super::column::{Values, parts, write_part};
-use super::fold_function::{FoldFunction, states_of_rows};
+use super::row_states::states_of_rows;
 
 /// The state of a group has a part with its unit, as that of a fold, and one for each value.
 #[derive(Debug)]
 pub(super) struct DistinctGroups {
-    of: FoldFunction,
+    /// Whether its argument is the state of an earlier stage.
+    takes_states: bool,
+    /// Whether it returns its state for a later stage.
+    returns_state: bool,
     /// The cell of a value is its group.
     values: DistinctValues,
     groups: usize,
 }
 
 impl DistinctGroups {
-    pub(super) fn new(of: FoldFunction) -> DistinctGroups {
-        DistinctGroups { of, values: DistinctValues::default(), groups: 0 }
+    pub(super) fn new(takes_states: bool, returns_state: bool) -> DistinctGroups {
+        DistinctGroups { takes_states, returns_state, values: DistinctValues::default(), groups: 0 }
     }
 
     fn add_values(&mut self, values: &ArrayRef, rows: impl Iterator<Item = (usize, usize)>) {
@@ -86,7 +89,7 @@ impl GroupsAccumulator for DistinctGroups {
         self.groups = groups_total;
         let passes = |row| filter.is_none_or(|filter| filter.is_valid(row) && filter.value(row));
         let rows = groups.iter().copied().enumerate().filter(|(row, _)| passes(*row));
-        if self.of.takes_states {
+        if self.takes_states {
             self.add_states(&values[0], rows);
         } else {
             self.add_values(&values[0], rows);
@@ -106,7 +109,7 @@ impl GroupsAccumulator for DistinctGroups {
     }
 
     fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
-        if self.of.returns_state {
+        if self.returns_state {
             return Ok(self.state(emit_to)?.remove(0));
         }
         let (groups, values) = self.take(emit_to);
@@ -135,7 +138,7 @@ impl GroupsAccumulator for DistinctGroups {
         values: &[ArrayRef],
         filter: Option<&BooleanArray>,
     ) -> Result<Vec<ArrayRef>> {
-        states_of_rows(DistinctGroups::new(self.of), values, filter)
+        states_of_rows(DistinctGroups::new(self.takes_states, self.returns_state), values, filter)
     }
 
     fn size(&self) -> usize {

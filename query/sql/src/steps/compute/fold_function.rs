@@ -17,6 +17,7 @@ use needle_storage::model::{Number, NumberColumn, ScalarBuilder};
 use super::column::Values;
 use super::distinct_groups::DistinctGroups;
 use super::fold::{Fold, Sample};
+use super::row_states::states_of_rows;
 use crate::steps::tree::AggregateFunction;
 
 /// A function over rows. Its arguments are the value, and then either the weight, or the time and
@@ -96,7 +97,9 @@ impl NamedFold {
             *share = *given;
         }
         Ok(match fold.function {
-            AggregateFunction::Distinct => Box::new(DistinctGroups::new(fold)),
+            AggregateFunction::Distinct => {
+                Box::new(DistinctGroups::new(fold.takes_states, fold.returns_state))
+            }
             _ => Box::new(Groups::new(fold)),
         })
     }
@@ -239,17 +242,6 @@ fn states(folds: Vec<Fold>) -> ArrayRef {
         states.append_value(&state);
     }
     Arc::new(states.finish())
-}
-
-/// The state of each row by itself.
-pub(super) fn states_of_rows(
-    mut empty: impl GroupsAccumulator,
-    values: &[ArrayRef],
-    filter: Option<&BooleanArray>,
-) -> Result<Vec<ArrayRef>> {
-    let rows = values[0].len();
-    empty.update_batch(values, &Vec::from_iter(0..rows), filter, rows)?;
-    empty.state(EmitTo::All)
 }
 
 impl GroupsAccumulator for Groups {

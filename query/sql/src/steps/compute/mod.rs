@@ -14,6 +14,7 @@ mod functions;
 mod operation;
 mod operation_function;
 mod packed_values;
+mod row_states;
 mod skips;
 mod template_functions;
 mod template_printing;
