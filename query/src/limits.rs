@@ -70,7 +70,7 @@ pub(crate) const JOINED_MARGIN_NS: i64 = if cfg!(test) { 100_000_000 } else { 60
 /// It follows the ids of at most so many other seeds. With more, it follows those of all.
 pub(crate) const JOINED_OTHER_SEEDS_MAX: usize = if cfg!(test) { 200 } else { 1 << 18 };
 /// A rollup stores its id groups if their hashes take at most this fraction of its bytes.
-pub(crate) const ID_GROUPS_BYTES_SHARE: u64 = 20;
+pub(crate) const ID_GROUPS_BYTES_SHARE: u64 = 10;
 /// Error records of a journey that are compared to find the first error.
 pub(crate) const FIRST_ERROR_RECORDS: usize = 50;
 /// Length of the text of a first error in a list.
