@@ -12,7 +12,7 @@ use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{Coverage, ReadError, ReusableResults, Search};
 
 use super::causes::{Periods, Request, Timeline};
-use super::counts::{Counter, Counts, Member, Risen, Strata};
+use super::counts::{Counter, Counts, Member, Risen, Strata, Traffic};
 use super::messages;
 use super::requests::{Read, RequestReader};
 use super::slices::{RecordCounter, Slice, Slicer};
@@ -28,7 +28,7 @@ const WHOLE_PARTS: [u64; 3] = [1, 2, 12];
 /// Otherwise its slices have this part.
 const SLICED_PARTS: [u64; 3] = [8, 10, 60];
 /// A period with as many records as the budget is read in up to so many slices.
-const WHOLE_SLICES: u64 = 12;
+const WHOLE_SLICES: u64 = 30;
 /// So many different times of rises get slices of their own.
 const TIMES_WITH_SLICES: usize = 4;
 /// The strongest rise of each gets usual requests of its service, as do so many of all.
@@ -65,16 +65,29 @@ pub(super) fn sample(
     let mut slicers = Vec::new();
     for (at, period) in [&periods.range].into_iter().chain(&periods.others).enumerate() {
         let at = at.min(2);
-        let records = RecordCounter { reader: *reader, coverage: &mut coverage }
-            .count(&Predicate::All, period)?;
+        let mut counter = RecordCounter { reader: *reader, coverage: &mut coverage };
+        let records = counter.count(&Predicate::All, period)?;
         slicers.push(match records <= budget.0 / WHOLE_PARTS[at] {
             true => Slicer::whole(period.clone(), records * WHOLE_SLICES / budget.0),
-            false => Slicer::new(period.clone(), SLICES[at], budget.0 / SLICED_PARTS[at]),
+            false => Slicer::new(period.clone(), SLICES[at], budget.0 / SLICED_PARTS[at], records),
         });
     }
     let is_sampled = slicers.iter().any(|slicer| !slicer.is_whole());
-    let counts = Counter { reader: *reader, predicate, periods: &periods, coverage: &mut coverage }
-        .count(is_sampled)?;
+
+    // A slice stands only for a time with its own traffic. One in a pause would find nothing.
+    let traffic = is_sampled.then(|| Traffic::read(*reader, &periods, &mut coverage));
+    let traffic = &traffic.transpose()?.unwrap_or_default();
+    slicers.iter_mut().for_each(|slicer| slicer.divide_at(traffic.steps(&slicer.period())));
+
+    let counts = Counter {
+        reader: *reader,
+        predicate,
+        periods: &periods,
+        traffic,
+        of_many: 0.0,
+        coverage: &mut coverage,
+    }
+    .count(is_sampled)?;
     let strata = Strata::of(&counts, &periods, |period| {
         slicers.iter().any(|it| it.is_whole() && it.period() == *period)
     });
@@ -83,7 +96,8 @@ pub(super) fn sample(
     // One fault lets many counts rise at the same time.
     let is_first = |at: &usize| rises[..*at].iter().all(|other| !other.is_simultaneous(rises[*at]));
     let firsts = Vec::from_iter((0..rises.len()).filter(is_first).take(TIMES_WITH_SLICES));
-    firsts.iter().for_each(|at| slicers[0].divide_at(&rises[*at].window));
+    let windows = firsts.iter().map(|at| &rises[*at].window);
+    slicers[0].divide_at(windows.flat_map(|window| [window.start, window.end]));
     let chosen = (0..rises.len()).filter(|at| *at < RISES_WITH_USUAL || firsts.contains(at));
     let rises = Vec::from_iter(chosen.map(|at| rises[at]));
 
@@ -201,12 +215,21 @@ impl<R: BulkReader> Collector<'_, R> {
             self.source.predicate.clone(),
             of_services(&BTreeSet::from([rise.service.clone()])),
         ];
-        tests.extend((has_spans || name.is_some()).then(|| served_spans(false)));
+        let counts_spans = has_spans || name.is_some();
+        tests.extend(counts_spans.then(|| served_spans(false)));
         tests
             .extend(operation.map(|name| Predicate::compare(Field::Name, Comparison::Equal, name)));
         let predicate = Predicate::And(tests);
-        let count = self.reader.counter().count(&predicate, period)?;
+        let mut count = self.reader.counter().count(&predicate, period)? as f32;
         let mut all = self.reader.of_records(&self.newest(predicate, period)?)?;
+
+        // A server span stands for one request, but a request has several logs.
+        if !counts_spans {
+            let visits = all.iter().flat_map(|read| &read.request.visits);
+            let records: u32 = visits.filter(|it| it.service == service).map(|it| it.records).sum();
+            count /= (records as f32 / all.len() as f32).max(1.0);
+        }
+
         let ids: HashSet<RecordId> =
             self.requests.iter().filter_map(|it| it.request.records.first().copied()).collect();
         all.retain(|read| {
@@ -214,7 +237,7 @@ impl<R: BulkReader> Collector<'_, R> {
                 && Self::memberships(self.strata, read).is_empty()
         });
         all.sort_by_key(|read| read.request.records[0]);
-        let weight = ((count as f32 - known_weight) / all.len() as f32).max(1.0);
+        let weight = ((count - known_weight) / all.len() as f32).max(1.0);
         let step_ns = period.end.since(period.start) / all.len().max(1) as i64;
         for (at, mut read) in (0..).zip(all) {
             read.request.time = period.start.saturating_add_signed(at * step_ns + step_ns / 2);

@@ -188,6 +188,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                     is_match: true,
                     duration_ns,
                     own_ns: duration_ns,
+                    records: 1,
                     failures: Vec::from_iter(error.or(failure)),
                     has_failed: error.or(failure).is_some(),
                     has_broken: failure.is_some_and(|failure| !failure.is_rejection()),

@@ -90,6 +90,8 @@ impl<R: BulkReader> RequestReader<'_, R> {
         let records = journeys.iter().map(|read| read.request.records.len() as u64).sum();
         matches += journeys.iter().filter(|_| !is_sample).map(|read| read.matches).sum::<u64>();
         requests.extend(journeys.into_iter().filter(|read| time.contains(&read.request.time)));
+        requests.shrink_to_fit();
+        requests.iter_mut().for_each(|read| read.request.shrink());
 
         let end = requests.iter().map(|read| read.end).fold(time.end, Ord::max);
         let settled_at = end.saturating_add_signed(ARRIVAL_NS.cast_signed());

@@ -29,8 +29,18 @@ const LENGTH_BITS: u32 = 2;
 pub(super) struct Slicer {
     /// The start of each bucket, and the end of the last.
     borders: Vec<UnixNanos>,
-    /// For one slice. None if the period is read whole.
-    records_max: Option<u64>,
+    /// None if the period is read whole.
+    size: Option<SampleSize>,
+}
+
+/// The records that the slices of a period should have.
+#[derive(Clone, Copy, Debug)]
+struct SampleSize {
+    /// Of one slice. That of a busy bucket has more: its share of those of all slices.
+    least: u64,
+    all: u64,
+    /// The records of the period.
+    stored: u64,
 }
 
 /// A time whose requests stand for those of its bucket.
@@ -121,20 +131,21 @@ impl Slicer {
             (next < period.end).then_some(next)
         };
         let starts = std::iter::successors(Some(period.start), next);
-        Slicer { borders: starts.chain([period.end]).collect(), records_max: None }
+        Slicer { borders: starts.chain([period.end]).collect(), size: None }
     }
 
-    /// So many slices, with about `records` together.
-    pub(super) fn new(period: Range<UnixNanos>, buckets: u64, records: u64) -> Slicer {
+    /// So many slices, with about `records` of the `stored` ones together.
+    pub(super) fn new(period: Range<UnixNanos>, buckets: u64, records: u64, stored: u64) -> Slicer {
         let length = period.end.0 - period.start.0;
         let border = |number| UnixNanos(period.start.0 + share(length, number, buckets));
         let mut borders = Vec::from_iter((0..=buckets).map(border));
         borders.dedup();
-        Slicer { borders, records_max: Some((records / buckets).max(1)) }
+        let size = SampleSize { least: (records / buckets).max(1), all: records, stored };
+        Slicer { borders, size: Some(size) }
     }
 
     pub(super) fn is_whole(&self) -> bool {
-        self.records_max.is_none()
+        self.size.is_none()
     }
 
     pub(super) fn period(&self) -> Range<UnixNanos> {
@@ -145,10 +156,10 @@ impl Slicer {
         self.borders.len() - 1
     }
 
-    /// Lets buckets begin and end with a time of the period, so that no slice from outside stands
-    /// for it. A border within a second of another one adds nothing.
-    pub(super) fn divide_at(&mut self, time: &Range<UnixNanos>) {
-        for border in [time.start, time.end] {
+    /// Lets buckets begin at some times of the period, so that no slice stands for both sides of
+    /// one. A border within a second of another one adds nothing.
+    pub(super) fn divide_at(&mut self, times: impl IntoIterator<Item = UnixNanos>) {
+        for border in times {
             let is_apart = self.borders.iter().all(|known| known.0.abs_diff(border.0) > SECOND_NS);
             if is_apart && !self.is_whole() {
                 self.borders.insert(self.borders.partition_point(|known| *known < border), border);
@@ -164,7 +175,7 @@ impl Slicer {
         (predicate, records_per_match): (&Predicate, u64),
     ) -> Result<Slice, ReadError> {
         let bucket = self.borders[number]..self.borders[number + 1];
-        let Some(records_max) = self.records_max else {
+        let Some(size) = self.size else {
             return Ok(Slice { time: bucket.clone(), bucket });
         };
         let bucket_ns = bucket.end.0 - bucket.start.0;
@@ -173,6 +184,7 @@ impl Slicer {
             UnixNanos(start)..UnixNanos(start + width_ns)
         };
         let records = counter.count(&Predicate::All, &bucket)?;
+        let records_max = share(size.all, records, size.stored).max(size.least);
         let is_filtered = !matches!(predicate, Predicate::All);
         let tested_max = records_max * if is_filtered { TESTED_PER_STITCHED } else { 1 };
         let round = |width_ns| {

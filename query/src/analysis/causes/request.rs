@@ -164,6 +164,16 @@ impl Request {
         std::iter::successors(Some(visit), |visit| self.visits[*visit as usize].caller)
     }
 
+    /// Frees the spare room of its lists.
+    pub(crate) fn shrink(&mut self) {
+        self.visits.shrink_to_fit();
+        for visit in &mut self.visits {
+            visit.steps.shrink_to_fit();
+            visit.outside_calls.shrink_to_fit();
+            visit.failures.shrink_to_fit();
+        }
+    }
+
     /// Its approximate memory outside of itself.
     pub(crate) fn bytes(&self) -> usize {
         let of_visit = |visit: &Visit| {
@@ -230,6 +240,8 @@ pub(crate) struct Visit {
     /// Each once, in the order of their first occurrence.
     pub(crate) steps: Vec<Step>,
     pub(crate) calls: u32,
+    /// The number of its spans and logs.
+    pub(crate) records: u32,
     /// The producer span that it links to.
     pub(crate) link: Option<SpanId>,
     /// Its messages, and the calls that no visit answers, such as those to a database.
@@ -334,6 +346,7 @@ pub(crate) fn visits(nodes: &[RequestNode]) -> Vec<Visit> {
             }
         };
         let visit = &mut visits[number];
+        visit.records += u32::from(node.is_span) + node.logs.len() as u32;
         works[number].steps.extend(node.logs.iter().map(|(time, step)| (*time, Step::Log(*step))));
         visit.failures.extend(node.failure.filter(|_| !is_call(node)));
         visit.failures.extend(&node.logged_errors);

@@ -309,8 +309,11 @@ impl<'a> Marks<'a> {
         let choice = (self.timeline.seconds(&self.timeline.within(&self.timeline.periods.range))
             / during_s)
             .ln();
+
+        // A sample may lack the good requests of a part by chance. Its share then shows nothing.
+        let least = if self.timeline.is_sampled() { EVIDENCE_MIN } else { RATE_EVIDENCE_MIN };
         during.value() >= RATE_FACTOR_MIN * usual.value()
-            && usual.evidence_of(during) >= RATE_EVIDENCE_MIN + choice.max(0.0)
+            && usual.evidence_of(during) >= least + choice.max(0.0)
     }
 
     /// The rise in the judged requests or in a part of them, if it is certain and large enough. A

@@ -153,7 +153,7 @@ pub(super) fn list(
         })?;
     }
     let risen = lists.into_sorted().filter_map(|(service, group, records)| {
-        let risen = Risen::of(counter.periods, &service, records, from).ok()?;
+        let risen = Risen::of(counter, &service, records, from).ok()?;
         let name = group.split_once(' ').map(|(_, name)| name.to_owned());
         Some(Risen { name: name.filter(|name| !name.is_empty()), ..risen })
     });

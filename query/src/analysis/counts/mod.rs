@@ -6,6 +6,7 @@
 
 mod durations;
 mod strata;
+mod traffic;
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
@@ -21,6 +22,7 @@ use crate::search::error_records::{self, COLUMNS, Occurrence};
 use crate::services::requests::{of_services, served_spans};
 use crate::stitch::access_lines;
 pub(super) use strata::{Member, Strata};
+pub(super) use traffic::Traffic;
 
 /// The records of all lists. Above that the longest is dropped: any sample has its records.
 const LISTED_MAX: usize = 2_000_000;
@@ -127,6 +129,9 @@ pub(super) struct Counter<'a, R> {
     pub(super) reader: &'a R,
     pub(super) predicate: &'a Predicate,
     pub(super) periods: &'a Periods,
+    pub(super) traffic: &'a Traffic,
+    /// The evidence that chance adds to the best of many lists.
+    pub(super) of_many: f64,
     pub(super) coverage: &'a mut Coverage,
 }
 
@@ -140,6 +145,8 @@ impl<R: BulkReader> Counter<'_, R> {
                 errors.add(service, &shape.text, records.filter(|_| shape.is_error));
             })
         })?;
+        self.of_many = (errors.groups.max(1) as f64).ln();
+
         // The groups that have not risen alone, by service and by whether they are new.
         let mut others = Lists::default();
         for (service, group, records) in errors.into_sorted() {
@@ -148,7 +155,7 @@ impl<R: BulkReader> Counter<'_, R> {
                 in_range == records.len() && !self.periods.others.is_empty() && !group.is_empty();
             counts.new_errors.extend(records.iter().filter(|_| is_new).map(|record| record.id));
             counts.single_errors += usize::from(records.len() == in_range + 1);
-            match Risen::of(self.periods, &service, records, UnixNanos::MIN) {
+            match Risen::of(self, &service, records, UnixNanos::MIN) {
                 Ok(risen) => counts.risen.push(risen),
                 Err(records) => {
                     others.add(&service, if is_new { "new" } else { "" }, records.into_iter());
@@ -159,7 +166,7 @@ impl<R: BulkReader> Counter<'_, R> {
             return Ok(Counts { risen: Vec::new(), from: UnixNanos::MAX, ..counts });
         }
         for (service, group, records) in others.into_sorted().filter(|it| !it.2.is_empty()) {
-            match Risen::of(self.periods, &service, records, UnixNanos::MIN) {
+            match Risen::of(self, &service, records, UnixNanos::MIN) {
                 Ok(risen) => counts.risen.push(risen),
                 Err(new) if !group.is_empty() => {
                     counts.risen.push(Risen::new_errors(self.periods, service, new));
@@ -224,9 +231,8 @@ impl<R: BulkReader> Counter<'_, R> {
                 }
             })
         })?;
-        let test = |(service, _, records): (String, _, _)| {
-            Risen::of(self.periods, &service, records, from).ok()
-        };
+        let test =
+            |(service, _, records): (String, _, _)| Risen::of(self, &service, records, from).ok();
         Ok(lists.into_sorted().filter_map(test).collect())
     }
 
@@ -296,28 +302,36 @@ impl Risen {
     /// Compares the rate of some records with that of each baseline from a time on. Returns the
     /// records if it has not risen.
     fn of(
-        periods: &Periods,
+        counter: &Counter<'_, impl BulkReader>,
         service: &str,
         mut records: Vec<Occurrence>,
         from: UnixNanos,
     ) -> Result<Risen, Vec<Occurrence>> {
+        let Counter { periods, traffic, of_many, .. } = *counter;
+
         // The records of one request come together, which would look like a burst.
         let mut seen = HashSet::<u64, ahash::RandomState>::default();
         records.retain(|record| record.request.is_none_or(|request| seen.insert(request)));
         let judged = within(&records, &periods.range);
-        let test =
-            |(at, baseline): (usize, Range<UnixNanos>)| {
-                let usual = within(&records, &baseline).len() as f64 + 0.5;
-                let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
-                let (window, evidence) = busiest(judged, rate, FACTORS_MIN[at.min(1)])?;
-                // A short baseline may lack the records by chance.
-                let [before, during] = [&baseline, &window].map(|time| Share {
-                    marks: within(&records, time).len() as f64,
-                    trials: time.end.since(time.start).max(LENGTH_MIN_NS) as f64 / TRIAL_NS,
-                });
-                (evidence >= EVIDENCE_MIN && before.evidence_of(during) >= EVIDENCE_MIN)
-                    .then_some((window, evidence, baseline.start, rate))
-            };
+        let test = |(at, baseline): (usize, Range<UnixNanos>)| {
+            let usual = within(&records, &baseline).len() as f64 + 0.5;
+            let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
+            let factor_min = FACTORS_MIN[at.min(1)];
+            let (window, _) = busiest(judged, rate, factor_min)?;
+
+            // All kinds of records become more frequent after a pause.
+            let growth = Some(traffic.growth(&baseline, &window)).filter(|it| it.is_finite())?;
+            let rate = rate * growth;
+            let (window, evidence) = busiest(judged, rate, factor_min)?;
+
+            // A short baseline may lack the records by chance.
+            let [before, during] = [&baseline, &window].map(|time| Share {
+                marks: within(&records, time).len() as f64,
+                trials: time.end.since(time.start).max(LENGTH_MIN_NS) as f64 / TRIAL_NS,
+            });
+            (evidence >= EVIDENCE_MIN + of_many && before.evidence_of(during) >= EVIDENCE_MIN)
+                .then_some((window, evidence, baseline.start, rate))
+        };
         let all = baselines(periods).into_iter().enumerate().filter(|(_, it)| it.start >= from);
         // A baseline that has the trouble too shows only a part of it.
         let best = all

@@ -112,3 +112,30 @@ fn a_rare_delay_is_found_beside_a_large_one_of_the_same_operation() {
     let found = Vec::from_iter(causes.iter().map(|it| (it.service.as_str(), it.requests)));
     assert_eq!(found, [("maps.example", 6_000), ("web", hit)], "{causes:#?}");
 }
+
+#[test]
+fn a_sample_of_short_times_between_pauses_stands_for_all_requests() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(400, |spans| {
+        // The requests of each half hour come in its first two minutes.
+        spans.minute -= spans.minute % 30.0 / 30.0 * 28.0;
+        spans.add(None, ("web", "GET /", SpanKind::SERVER), [0, 20], random.happens(0.02));
+    });
+    let answer = case.ask(second_hour(), BUDGET);
+    assert!(answer.requests_total.abs_diff(24_000) < 1_200, "{answer:#?}");
+    assert!(answer.causes.iter().all(|cause| cause.kind != CauseKind::Errors), "{answer:#?}");
+}
+
+#[test]
+fn many_groups_of_usual_errors_stay_quiet() {
+    let mut random = Random::of(1, 0);
+    let case = Spans::of(400, |spans| {
+        let service = format!("service-{}", random.below(60));
+        spans.add(None, (&service, "GET /", SpanKind::SERVER), [0, 20], random.happens(0.1));
+    });
+    for start in [30.0, 45.0, 60.0, 75.0, 90.0] {
+        let [start, end] = [start, start + 30.0].map(at_minute).map(Some);
+        let answer = case.ask(WhyRequest { start, end, ..WhyRequest::default() }, BUDGET);
+        assert_eq!(answer.verdict, Verdict::Quiet, "{answer:#?}");
+    }
+}
