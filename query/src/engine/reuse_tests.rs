@@ -195,7 +195,8 @@ fn assert_same(found: &str, expected: &str, case: &str) {
     assert!(found == expected, "{case}, {}\n{}\nnot\n{}", found[0], near(&found), near(&expected));
 }
 
-fn assert_reuse_changes_no_answer(seed: u64) {
+/// Returns whether retention has removed its first records. It may take a day for that.
+fn assert_reuse_changes_no_answer(seed: u64) -> bool {
     let mut random = Random::of(seed, 1);
     let records = [records(seed), records(seed + 1)];
     let twins = Twins::new();
@@ -232,12 +233,13 @@ fn assert_reuse_changes_no_answer(seed: u64) {
     let end = Some(UnixNanos(START + 2 * ROUND_SECONDS * SECOND));
     let expired = SearchRequest { query: of_auth, end, ..Default::default() };
     let store = &twins.stores[0];
-    assert_eq!(store.runtime.block_on(store.engine().count(&tenant, expired)).unwrap().count, 0);
+    store.runtime.block_on(store.engine().count(&tenant, expired)).unwrap().count == 0
 }
 
 #[test]
 fn reuse_changes_no_answer() {
-    assert_reuse_changes_no_answer(2);
+    let has_expired = assert_reuse_changes_no_answer(2);
+    assert!(has_expired, "the case has no retention");
 }
 
 #[test]
@@ -245,7 +247,9 @@ fn reuse_changes_no_answer() {
 fn reuse_changes_no_answer_in_many_stores() {
     let first = campaign::number("SEED").unwrap_or(0);
     let stores = campaign::number("CASES").unwrap_or(5);
-    (first..first + stores).for_each(assert_reuse_changes_no_answer);
+    for seed in first..first + stores {
+        assert_reuse_changes_no_answer(seed);
+    }
 }
 
 #[test]
