@@ -187,8 +187,12 @@ fn a_rule_that_fails_is_an_alert() {
         }
     }
     setup.crash_and_restart();
-    let failed = setup.hook.requests("/json", 2).remove(1).body;
-    assert_eq!(failed["commonLabels"]["alertname"], "NeedleRuleFailed", "{failed}");
+
+    // The server sends the first alert again if it has stopped before the hook answered.
+    poll("the alert about the rule", || {
+        let mut sent = setup.hook.requests("/json", 2).into_iter();
+        sent.find(|request| request.body["commonLabels"]["alertname"] == "NeedleRuleFailed")
+    });
     assert_eq!(setup.alerts(|_| true)["alerts"].as_array().unwrap().len(), 2);
 }
 
