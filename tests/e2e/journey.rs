@@ -344,3 +344,38 @@ fn pages_belong_to_one_stitching_until_records_are_deleted() {
     assert_eq!(answer.status, 200, "{}", answer.text());
     assert_eq!(page(second.as_deref()).status, 404, "deleted records are on no page");
 }
+
+#[test]
+fn each_of_many_backends_stands_below_the_service_that_calls_it() {
+    let server = Server::start();
+    let id = |request: u64| format!("request-{request:06}");
+    let backend = |request: u64| format!("backend-{}", request % 7);
+    let lines = (0..200).flat_map(|request| {
+        let time_ms = |ms: u64| 1_796_119_200_000 + 100 * request + ms;
+        let line = |ms, service: &str, text: &str| {
+            json!({"time": time_ms(ms), "service": service, "msg": text,
+                "request_id": id(request)})
+        };
+        [
+            line(2, "front", "handling request"),
+            line(8, &backend(request), "call received"),
+            line(30, &backend(request), "call served"),
+            line(36, "front", "request done"),
+            json!({"time": time_ms(38), "service": "proxy", "request": "GET /a HTTP/1.1",
+                "status": 200, "request_time": 0.038, "request_id": id(request)}),
+        ]
+    });
+    server.send_lines(&Vec::from_iter(lines));
+
+    // The first 16 requests have each backend at most three times.
+    for request in 150..157 {
+        let journey = server.journey(&id(request));
+        let nodes = journey["nodes"].as_array().unwrap();
+        let node = |service: &str| nodes.iter().find(|node| node["service"] == service).unwrap();
+        assert_eq!(
+            node(&backend(request))["parent_node_id"],
+            node("front")["node_id"],
+            "{journey}"
+        );
+    }
+}

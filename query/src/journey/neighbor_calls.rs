@@ -36,6 +36,7 @@ const SCANNED_LOGS_MAX: usize = 4_096;
 struct SampleKey {
     service: Arc<str>,
     label: Option<Arc<str>>,
+    reaches: Vec<Arc<str>>,
     block: UnixNanos,
 }
 
@@ -79,7 +80,8 @@ impl CallGraphs {
         kind: &RequestKind,
     ) -> Result<Arc<CallGraph>, ReadError> {
         let block = UnixNanos(kind.time.0 - kind.time.0 % BLOCK_NS);
-        let key = SampleKey { service: kind.service.clone(), label: kind.label.clone(), block };
+        let RequestKind { service, label, reaches, .. } = kind.clone();
+        let key = SampleKey { service, label, reaches, block };
         if let Some(graph) = self.0.get(&key) {
             return Ok(graph.clone());
         }
@@ -109,15 +111,9 @@ fn sample(
     key: &SampleKey,
     coverage: &mut Coverage,
 ) -> Result<IndexSet<CanonicalId>, ReadError> {
-    let predicate = Predicate::And(vec![
-        Predicate::Signal(Signal::Logs),
-        Predicate::compare(Field::Service, Comparison::Equal, &key.service),
-        Predicate::HasId(IdKind::Any),
-    ]);
-
     // A service may have begun to log within the block.
     let first = read.search(&Search {
-        predicate: predicate.clone(),
+        predicate: logs_with_ids(&key.service),
         start: Some(key.block.saturating_add_signed(-LEAD_NS)),
         end: Some(key.block.saturating_add_signed(2 * BLOCK_NS as i64)),
         ascending: true,
@@ -130,13 +126,58 @@ fn sample(
         return Ok(ids);
     };
 
-    let attributes = Vec::from_iter(label_keys().filter(|_| key.label.is_some()));
+    let mut of_kind = ServiceIds::new(&key.service, key.label.as_deref());
+    let mut reached = Vec::from_iter(key.reaches.iter().map(|it| ServiceIds::new(it, None)));
     let mut start = first;
-    let mut scanned = 0;
     for window_ns in WINDOWS_NS {
         let end = first.saturating_add_signed(window_ns);
+        for service in reached.iter_mut().chain([&mut of_kind]) {
+            coverage.include(service.scan(read, start, end)?);
+        }
+
+        let reaches_all = |id: &&CanonicalId| reached.iter().all(|it| it.ids.contains(*id));
+        ids = of_kind.ids.iter().filter(reaches_all).take(SAMPLE_REQUESTS).cloned().collect();
+        if ids.len() == SAMPLE_REQUESTS || of_kind.scanned >= SCANNED_LOGS_MAX {
+            break;
+        }
+        start = end;
+    }
+    Ok(ids)
+}
+
+fn logs_with_ids(service: &str) -> Predicate {
+    Predicate::And(vec![
+        Predicate::Signal(Signal::Logs),
+        Predicate::compare(Field::Service, Comparison::Equal, service),
+        Predicate::HasId(IdKind::Any),
+    ])
+}
+
+/// The requests in the logs of a service that were scanned so far.
+struct ServiceIds<'k> {
+    predicate: Predicate,
+    /// Only logs with this label count.
+    label: Option<&'k str>,
+    /// By the time of their first log.
+    ids: IndexSet<CanonicalId>,
+    scanned: usize,
+}
+
+impl<'k> ServiceIds<'k> {
+    fn new(service: &str, label: Option<&'k str>) -> ServiceIds<'k> {
+        ServiceIds { predicate: logs_with_ids(service), label, ids: IndexSet::new(), scanned: 0 }
+    }
+
+    /// Adds the logs between two times.
+    fn scan(
+        &mut self,
+        read: &impl NeighborReader,
+        start: UnixNanos,
+        end: UnixNanos,
+    ) -> Result<Coverage, ReadError> {
+        let attributes = Vec::from_iter(label_keys().filter(|_| self.label.is_some()));
         let scan = ColumnScan {
-            predicate: &predicate,
+            predicate: &self.predicate,
             start: Some(start),
             end: Some(end),
             columns: &[column::TIMESTAMP, column::TRACE_ID, column::REQUEST_ID],
@@ -144,11 +185,11 @@ fn sample(
             also: None,
         };
         let mut found = Vec::new();
-        let of_scan = read.scan(&scan, &mut |view, rows| {
-            scanned += rows.len();
+        let coverage = read.scan(&scan, &mut |view, rows| {
+            self.scanned += rows.len();
             let labels = LabelSourceReader::new(view);
             let is_alike = |row: &usize| {
-                key.label.is_none() || labels.get(*row).label().as_deref() == key.label.as_deref()
+                self.label.is_none() || labels.get(*row).label().as_deref() == self.label
             };
             for row in rows.iter().map(|row| *row as usize).filter(is_alike) {
                 let id = view.request_id(row).and_then(CanonicalId::of).filter(|id| !is_weak(id));
@@ -156,18 +197,12 @@ fn sample(
                 found.extend(id.map(|id| (view.time(row), id)));
             }
         })?;
-        coverage.include(of_scan);
 
         // A scan has no order of its own.
         found.sort_unstable();
-        ids.extend(found.into_iter().map(|(_, id)| id));
-        if ids.len() >= SAMPLE_REQUESTS || scanned >= SCANNED_LOGS_MAX {
-            break;
-        }
-        start = end;
+        self.ids.extend(found.into_iter().map(|(_, id)| id));
+        Ok(coverage)
     }
-    ids.truncate(SAMPLE_REQUESTS);
-    Ok(ids)
 }
 
 /// The logs that carry each id. There are none if the requests are large.

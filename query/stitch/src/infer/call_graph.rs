@@ -13,7 +13,7 @@
 //!
 //! The graph compares recorded times, and no inferred parents, so errors cannot confirm each other.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use needle_model::UnixNanos;
@@ -34,10 +34,16 @@ const REQUESTS_MIN: u32 = 5;
 /// How the pieces of like requests lie to each other.
 #[derive(Debug, Default)]
 pub struct CallGraph {
+    requests: u32,
+    /// The number of requests that have a piece of each service.
+    requests_by_service: HashMap<Arc<str>, u32, ahash::RandomState>,
     numbers: HashMap<PieceName, usize, ahash::RandomState>,
     /// By the numbers of a possible caller and of its callee.
     pairs: HashMap<(usize, usize), Timing, ahash::RandomState>,
 }
+
+/// The timings in the graphs that a request is compared with. The first graph with a pair decides.
+pub(super) struct Timings(pub(super) Vec<Arc<CallGraph>>);
 
 /// What the same piece is called in each request of a kind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -79,12 +85,18 @@ impl CallGraph {
     /// Its approximate memory.
     pub fn bytes(&self) -> usize {
         self.numbers.capacity() * size_of::<(PieceName, usize)>()
+            + self.requests_by_service.capacity() * size_of::<(Arc<str>, u32)>()
             + self.pairs.capacity() * size_of::<((usize, usize), Timing)>()
     }
 
     /// Adds a request.
     pub(crate) fn add(&mut self, tree: &Tree) {
         let pieces = Piece::all(tree);
+        self.requests += 1;
+        for service in services_of(&pieces) {
+            *self.requests_by_service.entry(service.clone()).or_default() += 1;
+        }
+
         let numbers = Vec::from_iter(pieces.iter().map(|piece| {
             let next = self.numbers.len();
             *self.numbers.entry(piece.name.clone()).or_insert(next)
@@ -105,11 +117,37 @@ impl CallGraph {
         }
     }
 
-    /// How two pieces usually lie to each other; none if too few requests have both.
-    pub(super) fn timing(&self, caller: &Piece, callee: &Piece) -> Option<Timing> {
+    /// The services of some pieces that not all requests reach, if the graph lacks a pair of pieces
+    /// with one of them. A service that calls one of several backends has such pairs.
+    pub(super) fn optional_services(&self, pieces: &[Piece]) -> Vec<Arc<str>> {
+        let is_optional = |service: &Arc<str>| {
+            self.requests_by_service.get(service).copied().unwrap_or(0) < self.requests
+        };
+        let lacks_pair = |piece: &Piece| {
+            let mut others = pieces.iter().filter(|other| other.name.service != piece.name.service);
+            others.any(|other| self.timing(other, piece).is_none())
+        };
+        if !pieces.iter().any(|piece| is_optional(&piece.name.service) && lacks_pair(piece)) {
+            return Vec::new();
+        }
+        services_of(pieces).into_iter().filter(|service| is_optional(service)).cloned().collect()
+    }
+
+    fn timing(&self, caller: &Piece, callee: &Piece) -> Option<Timing> {
         let pair = (*self.numbers.get(&caller.name)?, *self.numbers.get(&callee.name)?);
         self.pairs.get(&pair).copied().filter(|timing| timing.requests >= REQUESTS_MIN)
     }
+}
+
+impl Timings {
+    /// How two pieces usually lie to each other; none if too few requests have both.
+    pub(super) fn timing(&self, caller: &Piece, callee: &Piece) -> Option<Timing> {
+        self.0.iter().find_map(|graph| graph.timing(caller, callee))
+    }
+}
+
+fn services_of(pieces: &[Piece]) -> BTreeSet<&Arc<str>> {
+    pieces.iter().map(|piece| &piece.name.service).collect()
 }
 
 impl Piece {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use needle_api::Inference;
 use needle_model::UnixNanos;
 
-use super::call_graph::{CallGraph, Piece, Timing};
+use super::call_graph::{CallGraph, Piece, Timing, Timings};
 use crate::collect::Role;
 use crate::peer_names::name_similarity;
 use crate::tree::{NodeKind, Tree, TreeNode};
@@ -29,6 +29,8 @@ pub struct RequestKind {
     pub service: Arc<str>,
     /// The label of the line.
     pub label: Option<Arc<str>>,
+    /// Further services that the requests reach, by name.
+    pub reaches: Vec<Arc<str>>,
     /// The time of the request.
     pub time: UnixNanos,
 }
@@ -49,14 +51,30 @@ pub(crate) fn move_under_callers(tree: &mut Tree, read_graph: &mut ReadCallGraph
     let pieces = Piece::all(tree);
     let mut has_moved = move_above_later_parents(tree, &pieces);
     let kind = is_in_doubt(tree, &pieces).then(|| kind_of(tree, &pieces)).flatten();
-    if let Some(graph) = kind.and_then(|kind| read_graph(&kind)) {
+    if let Some(graph) = kind.and_then(|kind| read_graphs(kind, &pieces, read_graph)) {
         has_moved |= move_by_graph(tree, &graph, &pieces);
     }
     move_under_named_callers(tree, &pieces) || has_moved
 }
 
+/// The graph of a kind. If too few of its requests go the way of this one, also the graph of those
+/// that do. Otherwise a callee would be known by chance, and like requests would get unlike trees.
+fn read_graphs(
+    kind: RequestKind,
+    pieces: &[Piece],
+    read_graph: &mut ReadCallGraph<'_>,
+) -> Option<Timings> {
+    let of_kind = read_graph(&kind)?;
+    let reaches = of_kind.optional_services(pieces);
+    let mut graphs = vec![of_kind];
+    if !reaches.is_empty() {
+        graphs.extend(read_graph(&RequestKind { reaches, ..kind }));
+    }
+    Some(Timings(graphs))
+}
+
 /// Moves each piece under its usual caller. Returns whether it has moved any.
-fn move_by_graph(tree: &mut Tree, graph: &CallGraph, pieces: &[Piece]) -> bool {
+fn move_by_graph(tree: &mut Tree, graph: &Timings, pieces: &[Piece]) -> bool {
     let mut has_moved = false;
 
     // The requests of a job cannot have sent it.
@@ -80,7 +98,7 @@ fn move_by_graph(tree: &mut Tree, graph: &CallGraph, pieces: &[Piece]) -> bool {
 /// message of an application that does not wait for it.
 fn job_after<'p>(
     tree: &Tree,
-    graph: &CallGraph,
+    graph: &Timings,
     pieces: &'p [Piece],
     request: &Piece,
 ) -> Option<&'p Piece> {
@@ -136,6 +154,7 @@ fn kind_of(tree: &Tree, pieces: &[Piece]) -> Option<RequestKind> {
     Some(RequestKind {
         service: node.service.clone(),
         label: node.label().cloned(),
+        reaches: Vec::new(),
         time: node.start,
     })
 }
@@ -159,12 +178,7 @@ fn is_in_doubt(tree: &Tree, pieces: &[Piece]) -> bool {
 }
 
 /// The piece that calls another one in most requests.
-fn usual_caller(
-    tree: &Tree,
-    graph: &CallGraph,
-    pieces: &[&Piece],
-    callee: &Piece,
-) -> Option<Caller> {
+fn usual_caller(tree: &Tree, graph: &Timings, pieces: &[&Piece], callee: &Piece) -> Option<Caller> {
     // Other requests cannot refute a parent that they lack, or a request that was passed on.
     let node = &tree.nodes[callee.node];
     let parent = pieces.iter().find(|piece| node.parent == Some(piece.node));
@@ -201,7 +215,7 @@ fn usual_caller(
 }
 
 /// Whether a piece usually waits for another one.
-fn waits(tree: &Tree, graph: &CallGraph, caller: &Piece, callee: &Piece, timing: Timing) -> bool {
+fn waits(tree: &Tree, graph: &Timings, caller: &Piece, callee: &Piece, timing: Timing) -> bool {
     // If both begin together, only their ends tell a call from two parallel ones.
     let reverse = graph.timing(callee, caller).filter(|it| it.has(it.began_after, ALWAYS));
     let ended_min = if reverse.is_some() { ALWAYS } else { MOSTLY };
@@ -215,7 +229,7 @@ fn waits(tree: &Tree, graph: &CallGraph, caller: &Piece, callee: &Piece, timing:
 }
 
 /// The piece that has sent a job for which nobody waits. A proxy sends none.
-fn sender_of_job(tree: &Tree, graph: &CallGraph, earlier: &[(&Piece, Timing)]) -> Option<Caller> {
+fn sender_of_job(tree: &Tree, graph: &Timings, earlier: &[(&Piece, Timing)]) -> Option<Caller> {
     let applications = earlier.iter().filter(|(piece, _)| !piece.is_proxy);
     let at_work = applications.clone().filter(|(_, it)| it.has(it.began_during, OFTEN));
 
@@ -239,7 +253,7 @@ fn sender_of_job(tree: &Tree, graph: &CallGraph, earlier: &[(&Piece, Timing)]) -
 /// Of several pieces around a callee, the one that most of the others are around too.
 fn innermost<'a, 'p: 'a>(
     tree: &Tree,
-    graph: &CallGraph,
+    graph: &Timings,
     around: impl Iterator<Item = &'a (&'p Piece, Timing)> + Clone,
 ) -> Option<(&'p Piece, Timing)> {
     let depth = |piece: &Piece| {
