@@ -9,7 +9,7 @@ use std::collections::hash_map::Entry;
 
 use needle_storage::model::{CanonicalId, RecordsView, TraceId, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
-use needle_storage::{ColumnScan, ReadError};
+use needle_storage::{ColumnScan, PartialResult, ReadError};
 
 use super::by_service::ByService;
 use super::windows::{MARGIN_NS, Window, end_after};
@@ -41,11 +41,29 @@ pub(super) fn within(
         also: Some(&HAS_DURATION),
     };
     let mut services = ByService::<Groups>::default();
-    reader.run(&scan, &mut |view, rows| {
-        let durations = DurationReader::new(view);
-        services.for_each(view, rows, |groups, row| groups.add(view, row, durations.get(row)));
-    })?;
+    let take = &mut |part: &ByService<Groups>| {
+        part.iter().for_each(|(name, groups)| services.get_mut(name).add_part(groups));
+    };
+    let Reader { snapshot, cancelled, .. } = *reader;
+    reader.include(snapshot.scan_partial_results(
+        &scan,
+        &(),
+        &Default::default,
+        cancelled,
+        take,
+    )?);
     Ok(services.into_iter().map(|(name, groups)| (name, groups.requests(&window))).collect())
+}
+
+impl PartialResult for ByService<Groups> {
+    fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+        let durations = DurationReader::new(view);
+        self.for_each(view, rows, |groups, row| groups.add(view, row, durations.get(row)));
+    }
+
+    fn finish(&mut self) -> usize {
+        self.values().map(Groups::bytes).sum()
+    }
 }
 
 /// Some logs of one request.
@@ -87,17 +105,46 @@ impl Groups {
         match (view.request_id(row).and_then(CanonicalId::of), view.trace_id(row)) {
             (Some(id), trace_id) => {
                 if let Some(trace_id) = trace_id {
-                    let known = self.request_of_trace.entry(trace_id);
-                    let known = known.or_insert_with(|| (time, id.clone()));
-                    if (time, &id) < (known.0, &known.1) {
-                        *known = (time, id.clone());
-                    }
+                    self.link(trace_id, time, &id);
                 }
                 merge(self.by_id.entry(id), log);
             }
             (None, Some(trace_id)) => merge(self.by_trace.entry(trace_id), log),
             (None, None) => {}
         }
+    }
+
+    /// Adds the logs of another segment.
+    fn add_part(&mut self, part: &Groups) {
+        for (id, group) in &part.by_id {
+            merge(self.by_id.entry(id.clone()), *group);
+        }
+        for (trace_id, group) in &part.by_trace {
+            merge(self.by_trace.entry(*trace_id), *group);
+        }
+        for (trace_id, (time, id)) in &part.request_of_trace {
+            self.link(*trace_id, *time, id);
+        }
+    }
+
+    /// Notes a log that has a trace id beside a request id.
+    fn link(&mut self, trace_id: TraceId, time: UnixNanos, id: &CanonicalId) {
+        let known = self.request_of_trace.entry(trace_id).or_insert_with(|| (time, id.clone()));
+        if (time, id) < (known.0, &known.1) {
+            *known = (time, id.clone());
+        }
+    }
+
+    /// Its approximate memory.
+    fn bytes(&self) -> usize {
+        let texts = self.by_id.keys().map(|id| match id {
+            CanonicalId::Opaque(text) => text.len(),
+            CanonicalId::Wide(_) | CanonicalId::Short(_) => 0,
+        });
+        texts.sum::<usize>()
+            + self.by_id.capacity() * size_of::<(CanonicalId, Group)>()
+            + self.request_of_trace.capacity() * size_of::<(TraceId, UnixNanos, CanonicalId)>()
+            + self.by_trace.capacity() * size_of::<(TraceId, Group)>()
     }
 
     fn requests(mut self, window: &Window) -> Vec<Request> {

@@ -261,15 +261,17 @@ impl Finder<'_, '_> {
         take: Take<'_, E>,
     ) -> Result<(), E> {
         let is_of_spans = source == RequestSource::EntrySpans;
-        let records = if is_of_spans {
-            vec![Predicate::Signal(Signal::Spans), of_services(names)]
-        } else {
-            vec![Predicate::Signal(Signal::Logs), of_services(names), has_id()]
-        };
-        let records = Predicate::And(records);
-        let within = if is_of_spans { entry_spans::within } else { log_ids::within };
+        let signal = if is_of_spans { Signal::Spans } else { Signal::Logs };
+        let mut conditions = vec![Predicate::Signal(signal), of_services(names)];
+
+        // The windows need only an upper bound, which is counted without the columns of ids.
         let records_max = names.iter().map(|name| self.census[name].records).sum();
-        for window in windows(self.reader, &records, records_max)? {
+        let windows = windows(self.reader, &Predicate::And(conditions.clone()), records_max)?;
+
+        conditions.extend((!is_of_spans).then(has_id));
+        let records = Predicate::And(conditions);
+        let within = if is_of_spans { entry_spans::within } else { log_ids::within };
+        for window in windows {
             take(within(self.reader, &records, window)?)?;
         }
         Ok(())

@@ -451,7 +451,6 @@ impl Snapshot {
         histogram: &Histogram,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<HistogramCounts, ReadError> {
-        self.note_times(&histogram.predicate, histogram.range());
         let mut bars = HistogramCollector::new(histogram);
         let question = bars.question();
         let sharing = Sharing::new(histogram, HistogramCollector::add_remote);

@@ -111,6 +111,7 @@ impl Snapshot {
         cancelled: &dyn Fn() -> bool,
         target: Target<'_, T>,
     ) -> Result<Coverage, ReadError> {
+        self.note_times(predicate, range);
         let Some(question) = question.and_then(|it| self.question(it, predicate)) else {
             return self.sweep(predicate, columns, cancelled, target);
         };
@@ -156,6 +157,7 @@ impl Snapshot {
         }
 
         let range = TimeRange(look.start, look.end);
+        self.note_times(look.predicate, range);
         let needs_time = look.needs_time();
         let scan = self.scan_of(look.predicate, look.columns(), ScanOrder::Whole);
         let sources = self.sources_of(&scan);
