@@ -93,6 +93,9 @@ impl WriteTarget {
         keeps_body: bool,
     ) -> Result<PreparedBatch, AppendError> {
         match self {
+            WriteTarget::Store(store) if store.settings().is_temporary => {
+                Ok(PreparedBatch::Store(Box::new(incoming.prepare_unlogged()?)))
+            }
             WriteTarget::Store(_) => {
                 let prepared =
                     if keeps_body { incoming.prepare() } else { incoming.prepare_changed() };

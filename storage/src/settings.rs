@@ -76,6 +76,10 @@ pub struct StoreSettings {
     /// stored data. It applies to one start, so it cannot be set in a file.
     #[serde(skip)]
     pub allow_shorter_retention: bool,
+    /// Whether the data folder exists already and is removed when the process ends. The store then
+    /// writes no log, and syncs nothing.
+    #[serde(skip)]
+    pub is_temporary: bool,
     /// The memory limit of the process in bytes, if it is known. A request of the log that needed
     /// more memory than a lower limit allowed is replayed again.
     #[serde(skip)]
@@ -121,6 +125,7 @@ impl Default for StoreSettings {
             original_line_column: false,
             retention: Retention::default(),
             allow_shorter_retention: false,
+            is_temporary: false,
             memory_limit_bytes: None,
             clock_trust_ms: 60 * 60_000,
         }

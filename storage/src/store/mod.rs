@@ -13,7 +13,7 @@ use crate::clock::{Clock, SystemClock};
 use crate::compaction::{MergeMode, ShardWriter, TrustedClock};
 use crate::disk::{Disk, FolderLock, LocalDisk};
 use crate::memtable::StoreState;
-use crate::metadata::{FolderMetadata, MetadataStore};
+use crate::metadata::MetadataStore;
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::read::ShardCache;
@@ -34,6 +34,7 @@ pub struct Store {
     pub(crate) shared: Arc<StoreInner>,
     /// For the questions that only a cluster has; none on one machine.
     node: Option<Arc<Node>>,
+    documents: Arc<dyn MetadataStore>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -116,6 +117,10 @@ impl Store {
     ) -> Result<Arc<Store>, OpenError> {
         settings.check().map_err(OpenError::Settings)?;
         let settings = &settings.within_disk_limit();
+        let disk = match settings.is_temporary {
+            true => Arc::new(temporary::UnsyncedDisk { root: settings.data.clone() }),
+            false => disk,
+        };
         let accounting = RecordAccounting::default();
         metrics.register_collector(Box::new(accounting.clone()));
         let metrics = Metrics::new(metrics);
@@ -128,7 +133,8 @@ impl Store {
         while is_short && shared.tick_replay().is_ok_and(|has_more| has_more) {}
         shared.apply_harmless_retention();
         let threads = start_threads(&shared)?;
-        Ok(Arc::new(Store { shared, node: None, threads: Mutex::new(threads) }))
+        let documents = open::documents(settings);
+        Ok(Arc::new(Store { shared, node: None, documents, threads: Mutex::new(threads) }))
     }
 
     /// Opens the store of a node of a cluster. The data folder of `settings` holds only a cache.
@@ -152,15 +158,13 @@ impl Store {
         let opened = cluster::open(&node, settings, lock, &disk, clock, summarizer, &metrics)?;
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
         let threads = start_threads(&shared)?;
-        Ok(Arc::new(Store { shared, node: Some(node), threads: Mutex::new(threads) }))
+        let documents = node.documents();
+        Ok(Arc::new(Store { shared, node: Some(node), documents, threads: Mutex::new(threads) }))
     }
 
     /// The documents of the data folder or the cluster. A node uses its pool of connections.
     pub fn metadata(&self) -> Arc<dyn MetadataStore> {
-        match &self.node {
-            Some(node) => node.documents(),
-            None => Arc::new(FolderMetadata::of(&self.shared.settings.data)),
-        }
+        self.documents.clone()
     }
 
     /// What the object store of a cluster records about tokens; none on one machine.
@@ -396,6 +400,11 @@ impl Store {
         reasons
     }
 
+    /// Why the last flush has failed; none after one that succeeded.
+    pub fn flush_failure(&self) -> Option<String> {
+        self.shared.last_flush_failure.lock().clone()
+    }
+
     /// Which records are missing from every response at the moment: those that were accepted before
     /// the start and are still to be replayed, or that need more memory for it than there is, or
     /// that the catalog has lost. Empty when there are none.
@@ -572,6 +581,7 @@ mod local;
 pub(crate) mod maintenance;
 mod mode;
 pub(crate) mod open;
+mod temporary;
 #[cfg(test)]
 pub(crate) mod test_support;
 #[cfg(test)]

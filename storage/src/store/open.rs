@@ -28,7 +28,7 @@ use crate::local_object_store::{
     DurableLocalStore, TEMPORARY_SUFFIX, is_disk_full, spell_as_known,
 };
 use crate::memtable::{DataGap, ShardList, StoreState};
-use crate::metadata::FolderMetadata;
+use crate::metadata::{FolderMetadata, MemoryMetadata, MetadataStore};
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::ownership::{Identity, UnfinishedCopy, shard_name};
@@ -37,9 +37,10 @@ use crate::settings::{Durability, StoreSettings};
 use crate::shard::{LineColumns, ShardMeta};
 use crate::store::local::OneMachine;
 use crate::store::mode::Mode;
+use crate::store::temporary::NoLog;
 use crate::wal::{
     PostponedFolder, PostponedFrame, RecoveredLog, RecoveryReport, ReplayReader, SegmentedWal,
-    SeqNo, SharedDecoder, WalConfig, WalError,
+    SeqNo, SharedDecoder, Wal, WalConfig, WalError,
 };
 
 /// Why a data folder could not be opened.
@@ -206,7 +207,7 @@ pub(crate) fn recover(
     refuse_unfinished_copy(&objects, &settings.data.display())?;
     refuse_lost_catalog(disk.as_ref(), objects.as_ref(), &own.join(CATALOG_FILE))?;
     end_backup(disk.as_ref(), &own)?;
-    let catalog = Arc::new(SqliteCatalog::open(&own.join(CATALOG_FILE))?);
+    let catalog = Arc::new(SqliteCatalog::open(&catalog_path(settings))?);
     let position = catalog.checkpoint()?;
     let id_index = Arc::new(MeteredIdIndex::open(objects.clone(), metrics.clone())?);
     // A restored catalog may be older than the id index. A flush id that is in either is never used
@@ -237,7 +238,7 @@ pub(crate) fn recover(
     note(&log.report, metrics);
     begin_epoch(&shard_writer.objects, state.next_record, &log.report)?;
     let is_empty = state.shards.is_empty() && log.first.is_none();
-    let documents = Arc::new(FolderMetadata::of(&settings.data));
+    let documents = documents(settings);
     let retention =
         RetentionGuard::open(shard_writer.catalog.as_ref(), documents, settings, is_empty, true)?;
     let since = shard_writer.clock.monotonic();
@@ -254,17 +255,34 @@ pub(crate) fn recover(
         settings.memory_limit_bytes.unwrap_or(u64::MAX),
     );
     state.replay = replay.progress(log.first.map_or(state.next_record, |(_, record)| record));
+    let wal: Box<dyn Wal> = if settings.is_temporary { Box::new(NoLog) } else { Box::new(log.wal) };
     Ok(OpenedStore {
         lock,
         garbage,
         retention,
         state,
-        mode: Arc::new(OneMachine::new(Box::new(log.wal), log.report.last)),
+        mode: Arc::new(OneMachine::new(wal, log.report.last)),
         window: log.window,
         shard_writer,
         replay: Some(replay),
         reserve,
     })
+}
+
+/// A temporary store keeps its catalog in memory (<https://www.sqlite.org/inmemorydb.html>).
+fn catalog_path(settings: &StoreSettings) -> PathBuf {
+    match settings.is_temporary {
+        true => PathBuf::from(":memory:"),
+        false => settings.data.join(SYSTEM_DIR).join(CATALOG_FILE),
+    }
+}
+
+/// The documents of a data folder.
+pub(super) fn documents(settings: &StoreSettings) -> Arc<dyn MetadataStore> {
+    match settings.is_temporary {
+        true => Arc::new(MemoryMetadata::default()),
+        false => Arc::new(FolderMetadata::of(&settings.data)),
+    }
 }
 
 /// The files of replaced shards that still exist. Without a grace period they are deleted now.
@@ -301,7 +319,7 @@ fn sync_leftovers(
     disk: &dyn Disk,
     own: &std::path::Path,
 ) -> Result<(), OpenError> {
-    if settings.durability == Durability::Disk {
+    if settings.durability == Durability::Disk && !settings.is_temporary {
         sync_folders(disk, &settings.data)?;
         [CATALOG_FILE.to_owned(), format!("{CATALOG_FILE}{JOURNAL_SUFFIX}")]
             .into_iter()

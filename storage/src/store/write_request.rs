@@ -43,6 +43,13 @@ impl WriteRequest {
         self.prepare_with(digest)
     }
 
+    /// The same for a store that writes no log. It needs no copy of the body.
+    pub fn prepare_unlogged(mut self) -> Result<PreparedWrite, AppendError> {
+        let digest = digest_of(&self);
+        self.request.body.clear();
+        self.prepare_with(digest)
+    }
+
     fn prepare_with(self, digest: Option<RequestDigest>) -> Result<PreparedWrite, AppendError> {
         let records = self.decoded.records.num_rows();
         let record_count = u32::try_from(records)
