@@ -36,7 +36,7 @@ pub use body::MayStayOpen;
 pub use formats::{Preview, Previewer, decoder};
 pub use line_formats::LineFormat;
 pub use lines::{
-    Charset, CutLine, LineCutter, TextDecoder, TextNotice, message_of_body, workload_of,
+    BodyFilter, Charset, CutLine, LineCutter, TextDecoder, TextNotice, message_of_body, workload_of,
 };
 pub use notes::ClientAddress;
 pub use policy::{DropRule, PolicyOutcome, StoragePolicy};

@@ -40,12 +40,12 @@ impl LineCutter {
 
     /// Takes the next line; `following` is what is known of the text behind it.
     pub fn next<'l>(&mut self, line: &'l [u8], following: &[u8]) -> CutLine<'l> {
-        let text = Cow::Borrowed(line);
-        let shown = String::from_utf8_lossy(&text);
-        let begins_record = self.begins_record(shown.trim_end_matches(['\r', '\n']));
-        self.note_header(shown.trim_end_matches(['\r', '\n']), &String::from_utf8_lossy(following));
-        drop(shown);
-        CutLine { text, begins_record }
+        // To check a valid text is several times faster than to repair it.
+        let text = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Cow::from);
+        let text = text.trim_end_matches(['\r', '\n']);
+        let begins_record = self.begins_record(text);
+        self.note_header(text, following);
+        CutLine { text: Cow::Borrowed(line), begins_record }
     }
 
     /// The lines that name the columns of those that follow: a body that begins here needs them.
@@ -73,6 +73,13 @@ impl LineCutter {
     }
 
     fn count_braces(&mut self, text: &str) {
+        // Most lines are one flat object.
+        let inner = text.strip_prefix('{').and_then(|text| text.strip_suffix('}'));
+        let is_flat = |inner: &str| !inner.contains('{') && !inner.ends_with('\\');
+        if self.braces == 0 && inner.is_some_and(is_flat) {
+            return;
+        }
+
         let (mut in_text, mut escaped) = (false, false);
         for byte in text.bytes() {
             match byte {
@@ -90,12 +97,13 @@ impl LineCutter {
         }
     }
 
-    fn note_header(&mut self, text: &str, following: &str) {
+    fn note_header(&mut self, text: &str, following: &[u8]) {
         self.number += 1;
+        let following = || String::from_utf8_lossy(following);
         let may_be_header = self.number <= columns::HEADER_LINES_MAX && !self.starts.is_timed();
         let is_header = match columns::directive(text) {
             Some(Header::Columns(_))
-                if columns::begins_with_header(&format!("{text}\n{following}")) =>
+                if columns::begins_with_header(&format!("{text}\n{}", following())) =>
             {
                 self.header.clear();
                 true
@@ -104,7 +112,7 @@ impl LineCutter {
             None => {
                 may_be_header
                     && self.header.is_empty()
-                    && columns::csv(text, following.lines().next().unwrap_or_default()).is_some()
+                    && columns::csv(text, following().lines().next().unwrap_or_default()).is_some()
             }
         };
         if is_header {

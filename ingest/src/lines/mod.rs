@@ -15,6 +15,7 @@
 //! No step drops a word: each record keeps the line that the application wrote.
 
 mod backlog;
+mod body_filter;
 mod carried;
 mod carrier;
 mod charset;
@@ -76,6 +77,7 @@ mod unordered;
 mod usual_keys;
 mod votes;
 
+pub use body_filter::BodyFilter;
 pub(crate) use carrier::has_own_fields;
 pub use charset::{Charset, TextDecoder, TextNotice};
 pub use cutter::{CutLine, LineCutter};
