@@ -3,7 +3,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install dist lint check test soak interop test-browsers test-deploy test-loggers test-packages test-real-app test-senders docs readme record-real-app record-release
 .PHONY: base bench-quick
-.PHONY: cluster bench bench-causes bench-cluster bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
+.PHONY: cluster bench bench-causes bench-cluster bench-files bench-flood bench-grafana bench-journeys bench-kafka bench-lines bench-otlp bench-pages bench-peers bench-redaction bench-relations bench-replay bench-shards bench-tails bench-teams fault-injection corruption fuzz power-loss process-kill readers stitch-accuracy tools ui upgrade
 CARGO ?= cargo
 RECORDS ?= 300000
 SPANS ?= $(RECORDS)
@@ -170,6 +170,9 @@ bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests an
 	@CLUSTER_MINIO=1 CLUSTER_NODES=1,3,6 CLUSTER_RECORDS=1000000 CLUSTER_MERGED_RECORDS=8000000 \
 		CLUSTER_SHARDS=10000 CLUSTER_COLD_SHARDS=1000 CLUSTER_LISTED_SHARDS=1000000 CLUSTER_ROUNDS=300 \
 		$(CARGO) test --release --test cluster -- --include-ignored --nocapture --test-threads 1 costs::$(ONLY)
+
+bench-files: ## commands with --file on MEGABYTES=1000 of JSON lines, beside grep and jq
+	@$(CARGO) bench --bench figures -- --seed $(SEED) --files $(or $(MEGABYTES),1000)
 
 bench-flood: ## response times of one tenant while another sends as fast as it can
 	@$(CARGO) bench --bench figures -- --seed $(SEED) --flood

@@ -21,6 +21,7 @@ mod statement_process;
 mod status;
 mod systemd;
 mod telemetry;
+mod temporary_folder;
 mod terminal;
 mod tokens;
 mod waiting;

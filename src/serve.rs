@@ -124,7 +124,8 @@ pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 pub(crate) struct Listeners {
     /// For OTLP over gRPC and over HTTP, if this process accepts records.
     otlp: Option<[TcpListener; 2]>,
-    http: TcpListener,
+    /// For the UI and the API, unless only this process asks.
+    http: Option<TcpListener>,
     /// For the other nodes of a cluster.
     peer: Option<(PeerListener, TcpListener)>,
     /// For the protocols that are not HTTP.
@@ -155,7 +156,12 @@ impl Listeners {
             sources
                 .push(bound.map_err(|error| bind_error(port.source.name, port.address, &error))?);
         }
-        Ok(Listeners { otlp, http: bound("http", &settings.http).await?, peer, sources })
+        Ok(Listeners { otlp, http: Some(bound("http", &settings.http).await?), peer, sources })
+    }
+
+    /// At most the port for the UI and the API.
+    pub(crate) fn of_http(http: Option<TcpListener>) -> Listeners {
+        Listeners { otlp: None, http, peer: None, sources: Vec::new() }
     }
 
     /// How the other nodes of a cluster reach this one, and this one them.
@@ -184,13 +190,12 @@ impl Listeners {
         self,
         auth: &AuthSetup,
         ingest: &Ingest,
-        web: &Web,
+        http: &axum::Router,
         store: &Arc<Store>,
         tasks: axum::Router,
         refused: &RefusedSenders,
     ) -> Vec<(&'static str, TcpListener, ProtectedRouter)> {
-        let http = web.router(|access, routes| auth.web_routes(access, routes));
-        let mut served = vec![("http", self.http, http)];
+        let mut served = Vec::from_iter(self.http.map(|listener| ("http", listener, http.clone())));
         if let Some([otlp_grpc, otlp_http]) = self.otlp {
             let grpc_routes = auth
                 .layer
@@ -213,7 +218,7 @@ impl Listeners {
     fn named(&self) -> impl Iterator<Item = (&'static str, &TcpListener)> {
         let otlp = ["otlp-grpc", "otlp-http"].into_iter().zip(self.otlp.iter().flatten());
         let peer = self.peer.iter().map(|(_, listener)| ("peer", listener));
-        otlp.chain([("http", &self.http)]).chain(peer)
+        otlp.chain(self.http.iter().map(|listener| ("http", listener))).chain(peer)
     }
 
     /// The name and address of each listener.
@@ -374,6 +379,8 @@ pub(crate) struct Server {
     store: Arc<Store>,
     ingest: Ingest,
     web: Web,
+    /// The routes of the port for the UI and the API.
+    http_routes: ProtectedRouter,
     alerts: AlertJob,
     listening: JoinSet<&'static str>,
     /// The ports without HTTP, and Kafka. They end before ingest refuses records.
@@ -400,7 +407,10 @@ impl Server {
             open(settings, &listeners, peers.clone()).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
         let (engine, tasks) = query_engine(settings, &store, &peers, &mut registry)?;
-        let url = settings.external_url(address(&addresses, "http")?)?;
+        let url = match (address(&addresses, "http"), &settings.external_url) {
+            (Err(_), Some(url)) => url.clone(),
+            (http, _) => settings.external_url(http?)?,
+        };
         let auth = AuthSetup::open(settings, &store, tokens, &ingest, &url, &mut registry)?;
         let (web_metrics, metrics) =
             (WebMetrics::register(&mut registry), ServerMetrics::register(&mut registry));
@@ -412,7 +422,10 @@ impl Server {
             further =
                 auth.ingest_routes(ingest.routes()).merge(ingest.open_routes()).merge(further);
         }
-        let otlp = roles.ingest.then(|| [addresses[0].1, addresses[1].1]);
+        if settings.storage.is_temporary {
+            further = further.merge(auth.layer.link_routes());
+        }
+        let otlp = listeners.otlp.is_some().then(|| [addresses[0].1, addresses[1].1]);
         let refused = RefusedSenders::new(otlp, metrics.clone());
         let kafka = kafka
             .map(|it| KafkaJob::new(it, ingest.clone(), &store, refused.of_kafka(), &mut registry));
@@ -435,7 +448,9 @@ impl Server {
         let serving = listener_config(settings, &auth, metrics)?;
         let ports = std::mem::take(&mut listeners.sources);
         let (sources, sources_shutdown) = start_sources(ports, kafka, &serving, &ingest, &refused);
-        let served = listeners.with_routes(&auth, &ingest, &web, &store, tasks, &refused);
+        let http = web.router(|access, routes| auth.web_routes(access, routes));
+        let served = listeners.with_routes(&auth, &ingest, &http, &store, tasks, &refused);
+        let http_routes = auth.layer.with_authentication(http);
         let listening = listen(settings, &serving, served);
         let ListenerConfig { shutdown, cut, .. } = serving;
         auth.watch_certificates(&shutdown);
@@ -445,6 +460,7 @@ impl Server {
             store,
             ingest,
             web,
+            http_routes,
             alerts,
             listening,
             sources,
@@ -461,6 +477,15 @@ impl Server {
     /// The address of a listener.
     pub(crate) fn address(&self, name: &str) -> anyhow::Result<SocketAddr> {
         address(&self.addresses, name)
+    }
+
+    pub(crate) fn store(&self) -> Arc<Store> {
+        self.store.clone()
+    }
+
+    /// The routes of the UI and the API, for a client in this process.
+    pub(crate) fn http_routes(&self) -> axum::Router {
+        self.http_routes.clone().into_router()
     }
 
     /// Evaluates the alert rules from the time at which `ready` completes.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{exit, terminal};
+use crate::{exit, temporary_folder, terminal};
 
 /// How long the last warning may delay the exit. A write to a full pipe blocks until its reader
 /// reads (pipe(7)).
@@ -36,6 +36,43 @@ impl Signals {
             _ = self.terminate.recv() => "SIGTERM",
         }
     }
+}
+
+/// Whether a command handles Ctrl-C itself.
+static IS_CTRL_C_HANDLED: AtomicBool = AtomicBool::new(false);
+
+/// Keeps [`remove_folder_at_signal`] from ending the process at Ctrl-C.
+pub(crate) fn take_over_ctrl_c() {
+    IS_CTRL_C_HANDLED.store(true, Ordering::Relaxed);
+}
+
+/// Calls `handle` for each Ctrl-C, on a thread of its own.
+pub(crate) fn on_ctrl_c(handle: impl Fn() + Send + 'static) -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut interrupts = runtime.block_on(async { signal(SignalKind::interrupt()) })?;
+    take_over_ctrl_c();
+    let watch = move || {
+        while runtime.block_on(interrupts.recv()).is_some() {
+            handle();
+        }
+    };
+    std::thread::Builder::new().name("ctrl-c".to_owned()).spawn(watch).map(drop)
+}
+
+/// Removes the temporary folder at a signal that would end the process, and exits with the code
+/// that a shell reports for it. It needs a runtime.
+pub(crate) fn remove_folder_at_signal() -> io::Result<()> {
+    for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
+        let mut signals = signal(kind)?;
+        tokio::spawn(async move {
+            while signals.recv().await.is_some() {
+                if kind != SignalKind::interrupt() || !IS_CTRL_C_HANDLED.load(Ordering::Relaxed) {
+                    temporary_folder::remove_and_exit(128 + kind.as_raw_value());
+                }
+            }
+        });
+    }
+    Ok(())
 }
 
 /// Returns a flag that SIGTERM sets. The process exits with 0 at the latest so long afterwards.

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::arguments::ServerArguments;
+use super::arguments::{FileArguments, ServerArguments};
 use super::client::Client;
 use super::client::profile;
 use crate::exit::ExitStatus;
@@ -19,6 +19,8 @@ use crate::exit::ExitStatus;
 /// The assistant starts this command. One that speaks HTTP can use the server's route /mcp instead.
 #[derive(Debug, Args)]
 pub(crate) struct McpCommand {
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
 }
@@ -32,6 +34,10 @@ const REQUESTS_MAX: usize = 32;
 
 /// Runs until stdin ends and all requests have their answer.
 pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
+    anyhow::ensure!(
+        !super::files::named().is_some_and(|files| files.has_stdin()),
+        "stdin carries the messages of the assistant: give --file a file or a folder"
+    );
     let server = profile::resolve(&command.server)?;
     Client::of_resolved(&server)?;
     let (places, place_freed) = std::sync::mpsc::sync_channel(REQUESTS_MAX);

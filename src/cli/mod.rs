@@ -5,6 +5,7 @@ mod alerts;
 mod analysis;
 mod arguments;
 mod client;
+mod files;
 pub(crate) mod fuzzing;
 mod help;
 mod login;
@@ -19,7 +20,10 @@ mod trace;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use arguments::FileArguments;
+use files::{Purpose, TypedFlags};
 
 /// Logs and traces of a request, stitched into one tree, across every service.
 ///
@@ -88,18 +92,62 @@ enum Command {
     LiveValues(help::live_values::LiveValuesCommand),
 }
 
+impl Command {
+    /// The flags for files of a reading command, and what it does with them.
+    fn files(&self) -> Option<(&FileArguments, Purpose)> {
+        Some(match self {
+            Command::Grep(command) if command.follow => (&command.files, Purpose::Follow),
+            Command::Tail(command) => (&command.files, Purpose::Follow),
+            Command::Top(command) => (&command.files, Purpose::Follow),
+            Command::Open(command) => (&command.files, Purpose::Browse),
+            Command::Grep(command) => (&command.files, Purpose::Ask),
+            Command::Trace(command) => (&command.files, Purpose::Ask),
+            Command::Why(command) => (&command.question.files, Purpose::Ask),
+            Command::Errors(command) => (&command.question.files, Purpose::Ask),
+            Command::Alerts(command) => (command.files()?, Purpose::Ask),
+            Command::Services(command) => (&command.question.files, Purpose::Ask),
+            Command::Fields(command) => (&command.question.files, Purpose::Ask),
+            Command::Export(command) => (&command.files, Purpose::Ask),
+            Command::Patterns(command) => (&command.question.files, Purpose::Ask),
+            Command::Compare(command) => (&command.question.files, Purpose::Ask),
+            Command::Sql(command) => (&command.files, Purpose::Ask),
+            Command::Mcp(command) => (&command.files, Purpose::Ask),
+            _ => return None,
+        })
+    }
+}
+
 /// The arguments of a command as clap parsed them, to find out which source set a value.
-pub(crate) fn matches_of(command: &str) -> clap::ArgMatches {
+pub(crate) fn matches_of(command: &str) -> ArgMatches {
     let typed = Needle::command().get_matches();
     typed.subcommand_matches(command).cloned().unwrap_or_default()
 }
 
 /// The parsed command line. Arguments that are not UTF-8 can only be file names, which clap reads.
-fn parse_arguments() -> anyhow::Result<Needle> {
+fn parse_arguments() -> anyhow::Result<ArgMatches> {
     let arguments: Option<Vec<String>> =
         std::env::args_os().map(|argument| argument.into_string().ok()).collect();
-    let Some(arguments) = arguments else { return Ok(Needle::parse()) };
-    Ok(Needle::parse_from(arguments::leading_dash::without_negations(Needle::command, arguments)?))
+    let Some(arguments) = arguments else { return Ok(Needle::command().get_matches()) };
+    let arguments = arguments::leading_dash::without_negations(Needle::command, arguments)?;
+    Ok(Needle::command().get_matches_from(arguments))
+}
+
+/// Lets the files of a command take the place of the server, if it names any.
+fn choose_source(command: &Command, matches: &ArgMatches) -> anyhow::Result<()> {
+    let Some((arguments, purpose)) = command.files() else { return Ok(()) };
+    let mut typed = matches;
+    while let Some((_, inner)) = typed.subcommand() {
+        typed = inner;
+    }
+
+    let reads_stdin = matches!(command, Command::Grep(grep) if grep.stdin);
+    if !arguments.files.is_empty() {
+        files::replace_server(arguments.clone(), purpose, TypedFlags::of(typed)?);
+    } else if arguments.encoding.is_some() && !reads_stdin {
+        anyhow::bail!("--encoding applies only to --file and --stdin: leave it out");
+    }
+    files::note_files_among_words(typed);
+    Ok(())
 }
 
 /// Runs the command and returns its exit code.
@@ -111,12 +159,16 @@ pub fn main() -> ExitCode {
     if let Some(page) = help::manual::page_of(&std::env::args_os().skip(1).collect::<Vec<_>>()) {
         return crate::exit::code(help::manual::print(page));
     }
-    let arguments = match parse_arguments() {
-        Ok(arguments) => arguments,
-        Err(error) => return crate::exit::code(Err(error)),
-    };
+    let _folder = crate::temporary_folder::RemovalGuard;
+    crate::exit::code(run().map(files::exit_status))
+}
+
+fn run() -> anyhow::Result<crate::exit::ExitStatus> {
+    let matches = parse_arguments()?;
+    let arguments = Needle::from_arg_matches(&matches)?;
     client::profile::set_default(arguments.profile);
-    let outcome = match arguments.command {
+    choose_source(&arguments.command, &matches)?;
+    match arguments.command {
         Command::Serve(command) => crate::serve::run(&command),
         Command::Demo(command) => crate::demo::run(&command),
         Command::Grep(command) => search::grep::run(*command),
@@ -155,8 +207,7 @@ pub fn main() -> ExitCode {
         Command::Man(command) => help::generate::man(&command),
         Command::Licenses => help::generate::licenses(),
         Command::LiveValues(command) => help::live_values::run(&command),
-    };
-    crate::exit::code(outcome)
+    }
 }
 
 #[cfg(test)]

@@ -56,6 +56,7 @@ fn pager_command(line: &str) -> Option<Command> {
 /// Ctrl-C is for the pager. If it ended this program, the shell and the pager would both read the
 /// keyboard.
 fn ignore_ctrl_c() {
+    crate::shutdown::take_over_ctrl_c();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     if let Ok(runtime) = runtime {
         let _guard = runtime.enter();

@@ -72,7 +72,7 @@ pub(crate) enum ErrorFormat {
 pub(crate) struct ProtectedRouter(Router);
 
 impl ProtectedRouter {
-    pub(super) fn into_router(self) -> Router {
+    pub(crate) fn into_router(self) -> Router {
         self.0
     }
 

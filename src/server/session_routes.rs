@@ -3,9 +3,9 @@
 
 use axum::body::Bytes;
 use axum::extract::{Request, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, SET_COOKIE};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION, SET_COOKIE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -19,6 +19,7 @@ use super::auth::{AuthError, AuthLayer, cross_site, forbidden, token_in, unauthe
 use super::connection_limit::Peer;
 use super::cookies::{PROBLEM, session_cookie};
 use super::cors::AllowedOrigins;
+use super::external_url::ExternalUrl;
 use super::sessions::{Holder, LIFETIME};
 use crate::oidc::BEGIN_PATH;
 use crate::tokens::{LOGIN_PREFIX, Principal, TokenScope, id_in};
@@ -52,6 +53,12 @@ impl AuthLayer {
             .route("/api/v1/session", get(state).post(sign_in).put(change_tenant).delete(sign_out))
             .route("/api/v1/session/login", post(confirm_login))
             .with_state(self.clone())
+    }
+
+    /// The route of the link that `needle open --file` prints. Other servers take no token in an
+    /// address, because proxies log addresses.
+    pub(crate) fn link_routes(&self) -> Router {
+        Router::new().route("/enter", get(enter)).with_state(self.clone())
     }
 
     fn state(&self, caller: Option<&Principal>) -> serde_json::Value {
@@ -161,6 +168,22 @@ async fn sign_in(State(guard): State<AuthLayer>, request: Request) -> Result<Res
     let of_token = || Holder::Token(caller.token.clone().unwrap_or_default());
     let holder = caller.user.clone().map_or_else(of_token, Holder::User);
     start(&guard, &request, holder, &caller).await
+}
+
+/// Signs a browser in, and sends it to a page of this server.
+async fn enter(State(guard): State<AuthLayer>, request: Parts) -> Result<Response, AuthError> {
+    let query = request.uri.query().unwrap_or_default().as_bytes();
+    let parameter = |name| url::form_urlencoded::parse(query).find(|(key, _)| key == name);
+    let (_, token) = parameter("token").unwrap_or_default();
+    let (_, page) = parameter("page").unwrap_or_default();
+    let base = request.extensions.get::<ExternalUrl>().map_or("", ExternalUrl::path);
+    let location = HeaderValue::from_str(&format!("{base}/{}", page.trim_start_matches('/')))
+        .map_err(|_| bad_request("the link is damaged: copy it again".to_owned()))?;
+
+    let caller = guard.authenticate(request.extensions.get::<Peer>().copied(), &token).await?;
+    let holder = Holder::Token(caller.token.clone().unwrap_or_default());
+    let session = start(&guard, &request, holder, &caller).await?;
+    Ok((StatusCode::SEE_OTHER, [(LOCATION, location)], session).into_response())
 }
 
 /// Opens a session for a browser.

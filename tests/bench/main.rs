@@ -11,6 +11,7 @@ mod blocks;
 mod causes;
 mod comparison;
 mod crash;
+mod files;
 mod flood;
 mod grafana;
 mod journeys;
@@ -54,6 +55,9 @@ use workload::{Giant, Signal, Workload};
 const LOOKUPS: usize = 200;
 /// How often a quick query is timed.
 const REPEATS_MAX: f64 = 30.0;
+
+/// The size of the file for `--file`.
+const FILE_MEGABYTES: usize = 1_000;
 
 /// With this number, one percent are ten measurements.
 const QUIET_TIMES: usize = 1_000;
@@ -111,6 +115,9 @@ struct Arguments {
     /// The folder of the public data. Without it, real logs are left out.
     #[arg(long)]
     data: Option<PathBuf>,
+    /// Measure only commands with `--file`, on a file of so many megabytes.
+    #[arg(long)]
+    files: Option<usize>,
     /// Measure only the cost of redaction.
     #[arg(long)]
     redaction: bool,
@@ -166,6 +173,7 @@ fn main() -> ExitCode {
         _ if arguments.otlp => otlp(&arguments, core),
         _ if arguments.relations => relations(&arguments, core),
         _ if arguments.tails => tails(&arguments, core),
+        _ if arguments.files.is_some() => files(&arguments),
         _ if arguments.kafka => kafka(&arguments, core),
         _ if arguments.redaction => redaction(&arguments, core),
         _ if arguments.lines => lines(&arguments, core),
@@ -199,6 +207,9 @@ fn overview(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
         println!("### {}\n\n{}", block.name, block.text);
     }
     let mut wrong = run.wrong();
+    if input == Input::PUBLISHED {
+        wrong.extend(files(arguments));
+    }
     if let Some(root) = &arguments.manual {
         match manual::update(root, &blocks, input, &wrong) {
             Ok(outcome) => harness::say(&outcome.to_string()),
@@ -269,6 +280,13 @@ fn redaction(arguments: &Arguments, core: Option<usize>) -> Vec<String> {
     println!(
         "CPU for each of {records} records. The baseline is needle without redaction.\n\n{table}"
     );
+    table.wrong().to_vec()
+}
+
+fn files(arguments: &Arguments) -> Vec<String> {
+    let table =
+        files::measure(arguments.seed, 1_000_000 * arguments.files.unwrap_or(FILE_MEGABYTES));
+    println!("CPU time of commands with --file. The baseline is `grep -c` or `jq`.\n\n{table}");
     table.wrong().to_vec()
 }
 

@@ -134,6 +134,7 @@ fn prepare(folder: &Path, server: &Server) {
     for (program, script) in [
         ("kubectl", "echo 2026-12-23T10:00:00Z ERROR request_id=a1 declined"),
         ("my-service", "test -n \"$OTEL_EXPORTER_OTLP_ENDPOINT\""),
+        ("app", "echo started"),
         ("jq", "cat"),
         ("dot", "cat"),
     ] {
@@ -142,6 +143,7 @@ fn prepare(folder: &Path, server: &Server) {
     }
     std::os::unix::fs::symlink(program(), folder.join("bin/needle")).unwrap();
     write("app.log", "2026-12-23 10:00:00 INFO started\n");
+    write("logs/app.log", "2026-12-23 10:00:00 ERROR failed\n");
     write("report.sql", "SELECT count(*) FROM logs\n");
     write("var/log/nova/api.log.1.gz", "2026-12-23 10:00:00 INFO started\n");
     write("etc/needle/needle.toml", "retention = \"7d\"\n");
@@ -156,9 +158,11 @@ fn prepare(folder: &Path, server: &Server) {
 fn run_example(example: &str, folder: &Path, server: &Server) -> Output {
     let place = folder.display();
     // These run until they are stopped.
-    let is_endless = example.contains("needle tail") || example.contains("--follow");
+    let is_endless =
+        ["needle tail", "--follow", "open --file"].iter().any(|it| example.contains(it));
     let is_endless = is_endless && !example.contains("--timeout");
     let script = example
+        .replace("./app ", "app ")
         .replace(" /etc/", &format!(" {place}/etc/"))
         .replace(" /var/", &format!(" {place}/var/"))
         + if is_endless { " --timeout 3s" } else { "" };

@@ -32,6 +32,7 @@ mod edge_cases;
 mod encrypted;
 mod errors;
 mod export;
+mod files;
 mod follow;
 mod found;
 mod grafana;

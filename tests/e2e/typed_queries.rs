@@ -91,7 +91,7 @@ fn every_id_is_searched_for_in_all_time() {
 fn a_file_after_stdin_and_tls_to_a_plain_port_are_named() {
     let server = server();
     let output = server.cli(&["grep", "--stdin", "x", "Cargo.toml"]);
-    assert!(stderr_of(&output).contains("--stdin x < Cargo.toml"), "{output:?}");
+    assert!(stderr_of(&output).contains("write --file Cargo.toml"), "{output:?}");
     let output = server.cli(&["grep", "--url", &server.url().replace("http:", "https:")]);
     assert!(stderr_of(&output).contains("does not use TLS: write http://"), "{output:?}");
 }
@@ -105,7 +105,7 @@ fn an_empty_result_is_explained() {
         (&["--service", "shlef"], "2 records match in another spelling: try `service:shelf`"),
         (&["req-5b0d58a"], "try `*req-5b0d58a*`"),
         (&["drawer", "empty"], "try `drawer | where journey(empty)`"),
-        (&["jammed", "Cargo.toml"], "needle grep --stdin jammed < Cargo.toml"),
+        (&["jammed", "Cargo.toml"], "to read it, write --file Cargo.toml"),
     ] {
         let output = server.cli(&[&["grep"], typed].concat());
         assert_eq!(output.status.code(), Some(1), "{typed:?}");

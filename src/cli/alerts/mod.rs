@@ -7,7 +7,7 @@ mod rules;
 use clap::{Args, Subcommand};
 use needle_api::alert::{Alert, AlertHistoryAnswer, AlertsAnswer};
 
-use super::arguments::{OutputArguments, ServerArguments, TimeArguments};
+use super::arguments::{FileArguments, OutputArguments, ServerArguments, TimeArguments};
 use super::client::Client;
 use super::output::details::wrap_columns;
 use super::output::rows;
@@ -59,6 +59,16 @@ struct HistoryCommand {
 
 const NO_RULES: &str = "there are no rules: make one on the page Alerts, or start the server \
                         with --alert-rules FILE";
+
+impl AlertsCommand {
+    /// The flags for files, if it reads records.
+    pub(crate) fn files(&self) -> Option<&FileArguments> {
+        match &self.action {
+            Some(Action::Test(command)) => Some(&command.question.files),
+            _ => None,
+        }
+    }
+}
 
 /// Runs the command.
 pub(crate) fn run(command: &AlertsCommand) -> anyhow::Result<ExitStatus> {

@@ -35,7 +35,7 @@ pub(super) struct TestCommand {
     #[arg(long)]
     check: bool,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(24);
@@ -51,17 +51,16 @@ struct Page {
 }
 
 pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
     let rules = chosen_rules(command)?;
     if command.check {
         output.note(&format!("the file is valid and has {}", plural(rules.len() as u64, "rule")));
         return Ok(ExitStatus::Found);
     }
-    let mut range = time.range(&now)?;
-    let end = *range.end.get_or_insert(now.timestamp());
-    range.start = Some(range.start.map_or_else(|| end.checked_sub(RANGE_DEFAULT), Ok)?);
-    let (client, mut all) = (Client::new(server)?, Page::default());
+    let client = Client::new(server)?;
+    let range = crate::cli::files::closed_range(time, &now, RANGE_DEFAULT)?;
+    let mut all = Page::default();
     for rule in &rules {
         let whole = preview(&client, rule, range, output.quiet);
         let Page { alerts, notes, partial, .. } = match whole {

@@ -29,7 +29,7 @@ pub(crate) struct CompareCommand {
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 /// Values of a field in the table.
@@ -37,7 +37,7 @@ const VALUES_SHOWN: usize = 3;
 
 /// Runs the command.
 pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
     let range = time.range(&now)?;
     let query = command.selection.query(&command.query, Some(server), output.quiet)?;

@@ -7,8 +7,9 @@ use needle_api::time::Rfc3339Time;
 use needle_api::{ErrorGroup, ErrorsAnswer};
 
 use super::patterns::sparkline;
-use crate::cli::arguments::{QuestionArguments, SelectionArguments};
+use crate::cli::arguments::{QuestionArguments, RANGE_DEFAULT, SelectionArguments};
 use crate::cli::client::{Client, Search};
+use crate::cli::files;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
@@ -35,18 +36,19 @@ pub(crate) struct ErrorsCommand {
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
     let query = command.selection.query(&command.query, Some(server), output.quiet)?;
-    let search = Search { query, range: time.range_or_last_hour(&now)?, newest_first: false };
+    let client = Client::new(server)?;
+    let range = files::closed_range(time, &now, RANGE_DEFAULT)?;
+    let search = Search { query, range, newest_first: false };
     let mut parameters = search.parameters();
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
-    let client = Client::new(server)?;
     let answer: Received<ErrorsAnswer> = client.ask_allowing_part("/api/v1/errors", &parameters)?;
     let print = |groups: &[Parsed<'_, ErrorGroup>], paint: TextStyler| {
         let folded = |lead: &ErrorGroup| {
@@ -65,7 +67,7 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
         let all = plural(answer.total_groups as u64, "group");
         output.note(&format!("showing {} of {all} (--limit shows more)", commas(listed)));
     }
-    if time.is_empty() {
+    if time.is_empty() && files::named().is_none() {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);

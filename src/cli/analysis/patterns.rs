@@ -32,12 +32,12 @@ pub(crate) struct PatternsCommand {
     #[arg(long, value_name = "N")]
     limit: Option<usize>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
     let mut parameters = time.range(&now)?.parameters();
     let new = command

@@ -8,8 +8,9 @@ use needle_api::time::Rfc3339Time;
 use needle_api::{Cause, CauseField, Evidence, WhyAnswer, name_of};
 
 use crate::cli::arguments::time::parse_time;
-use crate::cli::arguments::{QuestionArguments, SelectionArguments};
+use crate::cli::arguments::{QuestionArguments, RANGE_DEFAULT, SelectionArguments};
 use crate::cli::client::Client;
+use crate::cli::files;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{commas, plural, shown, verdict};
@@ -38,15 +39,17 @@ pub(crate) struct WhyCommand {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     baseline_until: Option<String>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 /// Runs the command.
 pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
-    let mut parameters = time.range_or_last_hour(&now)?.parameters();
-    parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
+    let query = command.selection.query(&command.query, Some(server), output.quiet)?;
+    let client = Client::new(server)?;
+    let mut parameters = files::closed_range(time, &now, RANGE_DEFAULT)?.parameters();
+    parameters.push(("q", query));
     for (name, flag, text) in [
         ("baseline_start", "--baseline-since", &command.baseline_since),
         ("baseline_end", "--baseline-until", &command.baseline_until),
@@ -54,8 +57,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
         let time = text.as_deref().map(|text| parse_time(text, &now).context(flag)).transpose()?;
         parameters.extend(time.map(|time| (name, time.to_string())));
     }
-    let answer: Received<WhyAnswer> =
-        Client::new(server)?.ask_allowing_part("/api/v1/why", &parameters)?;
+    let answer: Received<WhyAnswer> = client.ask_allowing_part("/api/v1/why", &parameters)?;
     let print = |causes: &[Parsed<'_, Cause>], paint: TextStyler| {
         let all = causes.iter().map(|(_, cause)| lines(cause, &now, paint, wrap_columns()));
         all.collect::<Vec<_>>().join(&String::new())
@@ -64,7 +66,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     if answer.causes.is_empty() {
         output.note(&shown(&answer.summary));
     }
-    if time.is_empty() {
+    if time.is_empty() && files::named().is_none() {
         output.note("looked at the last hour (--since changes that)");
     }
     output.notes(&answer.notes);

@@ -9,7 +9,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, Zoned};
+use needle_ingest::Charset;
 use needle_query::{Query, QueryError, condition_text};
 
 use super::pager;
@@ -53,6 +54,49 @@ impl ServerArguments {
         let url = self.url.as_deref().unwrap_or(URL_DEFAULT).trim_end_matches('/');
         if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
     }
+}
+
+/// The files that a command reads in place of a server.
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Files")]
+pub(crate) struct FileArguments {
+    /// Read a file, a folder, a pattern such as 'app.log*', or - for stdin, and no server; repeat
+    /// it for several. Without a time range, all records count. --timezone also applies to their
+    /// times that name no zone [default: UTC].
+    #[arg(long = "file", value_name = "PATH")]
+    pub(crate) files: Vec<PathBuf>,
+    /// The service of their records that name none [default: from the folder or the file name].
+    #[arg(long, value_name = "NAME", requires = "files")]
+    pub(crate) file_service: Option<String>,
+    /// Their format, as in `needle send`.
+    #[arg(long, value_enum, default_value_t, value_name = "FORMAT", requires = "files")]
+    #[arg(hide_possible_values = true)]
+    pub(crate) file_format: FileFormat,
+    /// The character set of their text, such as gbk [default: detected].
+    #[arg(long, value_name = "LABEL")]
+    pub(crate) encoding: Option<Charset>,
+}
+
+/// What a file holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum FileFormat {
+    /// Found from the first bytes.
+    #[default]
+    Auto,
+    /// JSON objects: one a line, pretty, or in arrays.
+    Json,
+    /// Plain text lines.
+    Text,
+    /// Each line is one record, stored as it is; only ids are found.
+    Raw,
+    /// OTLP requests as JSON.
+    OtlpJson,
+    /// OTLP requests as protobuf.
+    OtlpProto,
+    /// Spans of Zipkin v2 as JSON.
+    Zipkin,
+    /// Traces as Jaeger's page or API returns them.
+    Jaeger,
 }
 
 /// How data is printed.
@@ -172,6 +216,9 @@ pub(crate) enum Format {
     Line,
 }
 
+/// The length of a time range that a command reads by default.
+pub(crate) const RANGE_DEFAULT: SignedDuration = SignedDuration::from_hours(1);
+
 /// Time before and after `--at`.
 const AROUND_DEFAULT: Duration = Duration::from_secs(5);
 
@@ -203,12 +250,15 @@ pub(crate) struct TimeRange {
 }
 
 impl TimeArguments {
-    /// A range with both ends. By default it ends now, and is one hour long.
-    pub(crate) fn range_or_last_hour(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+    /// A range with both ends. By default it ends now, and has this length.
+    pub(crate) fn range_or_last(
+        &self,
+        length: SignedDuration,
+        now: &Zoned,
+    ) -> anyhow::Result<TimeRange> {
         let mut range = self.range(now)?;
         let end = *range.end.get_or_insert(now.timestamp());
-        let hour_before = || end.checked_sub(jiff::SignedDuration::from_hours(1));
-        range.start = Some(range.start.map_or_else(hour_before, Ok)?);
+        range.start = Some(range.start.map_or_else(|| end.checked_sub(length), Ok)?);
         Ok(range)
     }
 
@@ -268,6 +318,8 @@ pub(crate) struct QuestionArguments {
     #[command(flatten)]
     pub(crate) output: OutputArguments,
     #[command(flatten)]
+    pub(crate) files: FileArguments,
+    #[command(flatten)]
     pub(crate) server: ServerArguments,
 }
 
@@ -324,7 +376,7 @@ fn has_pipe_within_word(text: &str) -> bool {
     before.is_some_and(|before| before.ends_with(|c: char| !c.is_whitespace()))
 }
 
-fn parse_zone(text: &str) -> Result<TimeZone, String> {
+pub(crate) fn parse_zone(text: &str) -> Result<TimeZone, String> {
     time::parse_zone(text).map_err(|error| error.to_string())
 }
 

@@ -1,11 +1,13 @@
 //! The client of the HTTP API.
 
+mod in_process;
 pub(crate) mod logins;
 pub(crate) mod profile;
 mod search;
 pub(crate) mod tls;
 
 use std::io;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
@@ -14,6 +16,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
+use self::in_process::{InProcess, Waiter};
 pub(crate) use self::search::{Pages, Search};
 use super::arguments::ServerArguments;
 use super::response_reader::{Journey, Received};
@@ -29,6 +32,20 @@ const ADDRESS_BYTES_MAX: usize = 65_534;
 /// A released server refuses these parameters by their name, and is asked again without them.
 const OPTIONAL_PARAMETERS: [&str; 5] =
     ["allow_partial", "approximate", "rows", "targets", "within"];
+
+/// The address of a server in this process.
+const IN_PROCESS_URL: &str = "http://files";
+
+/// Returns a client with a time limit.
+type Connect = fn(Option<Duration>) -> anyhow::Result<Client>;
+
+/// Takes the place of the configured server.
+static REPLACEMENT: OnceLock<Connect> = OnceLock::new();
+
+/// Makes `connect` create all clients of this process.
+pub(crate) fn replace_server(connect: Connect) {
+    REPLACEMENT.get_or_init(|| connect);
+}
 
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
@@ -77,11 +94,17 @@ struct NotSearched {
 impl Client {
     /// A client for the server of the flags.
     pub(crate) fn new(arguments: &ServerArguments) -> anyhow::Result<Client> {
-        Client::of_resolved(&profile::resolve(arguments)?)
+        match REPLACEMENT.get() {
+            Some(connect) => connect(arguments.timeout),
+            None => Client::of_resolved(&profile::resolve(arguments)?),
+        }
     }
 
     /// A client for a server whose profile is already resolved.
     pub(crate) fn of_resolved(arguments: &ServerArguments) -> anyhow::Result<Client> {
+        if let Some(connect) = REPLACEMENT.get() {
+            return connect(arguments.timeout);
+        }
         let url = arguments.address();
         let mut config = ureq::Agent::config_builder()
             .http_status_as_error(false)
@@ -100,6 +123,19 @@ impl Client {
         Ok(Client { agent: config.new_agent(), url, token, deadline })
     }
 
+    /// A client for routes that run in this process.
+    pub(crate) fn of_routes(
+        routes: axum::Router,
+        runtime: tokio::runtime::Handle,
+        token: Option<String>,
+        timeout: Option<Duration>,
+    ) -> Client {
+        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let in_process = InProcess { routes, waiter: Waiter { runtime, deadline } };
+        let agent = ureq::Agent::config_builder().middleware(in_process).build().new_agent();
+        Client { agent, url: IN_PROCESS_URL.to_owned(), token, deadline }
+    }
+
     /// The same client with another token.
     pub(crate) fn with_token(&self, token: String) -> Client {
         Client { token: Some(token), ..self.clone() }
@@ -110,8 +146,11 @@ impl Client {
         &self.url
     }
 
-    /// The browser page of a journey.
+    /// The browser page of a journey; empty if no browser can reach the server.
     pub(crate) fn journey_page(&self, id: &str) -> String {
+        if self.url == IN_PROCESS_URL {
+            return String::new();
+        }
         format!("{}/journey/{}", self.url, path_segment(id))
     }
 

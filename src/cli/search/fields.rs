@@ -29,7 +29,7 @@ pub(crate) struct FieldsCommand {
     #[arg(long, value_name = "N", requires = "name")]
     limit: Option<usize>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 /// Runs the command.

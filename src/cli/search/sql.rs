@@ -5,7 +5,7 @@ use std::io::Read;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::arguments::{OutputArguments, ServerArguments};
+use crate::cli::arguments::{FileArguments, OutputArguments, ServerArguments};
 use crate::cli::client::Client;
 use crate::cli::output::table::Table;
 use crate::exit::ExitStatus;
@@ -35,6 +35,8 @@ pub(crate) struct SqlCommand {
     #[command(flatten)]
     output: OutputArguments,
     #[command(flatten)]
+    pub(crate) files: FileArguments,
+    #[command(flatten)]
     server: ServerArguments,
 }
 
@@ -58,6 +60,11 @@ pub(crate) fn run(command: &SqlCommand) -> anyhow::Result<ExitStatus> {
 fn statement(command: &SqlCommand) -> anyhow::Result<String> {
     let mut statement = command.statement.join(" ");
     if statement == "-" {
+        if crate::cli::files::named().is_some_and(|files| files.has_stdin()) {
+            bail!(
+                "stdin cannot be both the statement and a file: write the statement as an argument"
+            );
+        }
         statement.clear();
         std::io::stdin()
             .read_to_string(&mut statement)

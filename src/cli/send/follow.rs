@@ -15,7 +15,9 @@ mod rotation;
 mod successor;
 mod tracker;
 
+use std::collections::HashSet;
 use std::io::Cursor;
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -31,7 +33,8 @@ use super::upload::Uploader;
 use super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal::note;
-use journal::Journal;
+use followed_file::RECORD_SILENCE;
+use journal::{Journal, State};
 use outbox::{BatchKind, Outbox, PendingBatch};
 use tracker::Tracker;
 
@@ -74,22 +77,45 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         }
     };
     let journal = Journal::open(command.state.as_deref(), client.url())?;
+    let positions = journal.path().display().to_string();
     let mut follower = Follower::new(command, journal, open_files_max(), Timestamp::now())?;
     follower.search(Timestamp::now());
     if !command.quiet {
-        note(&follower.summary());
+        note(&format!("{}; positions are in {positions}", follower.summary()));
     }
-    let mut searched = Instant::now();
-    while !client.is_overdue() && !is_terminated.load(Ordering::Relaxed) {
-        if !follower.send_new(&Timestamp::now, &mut send)? {
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        if searched.elapsed() >= SEARCH_INTERVAL {
-            follower.search(Timestamp::now());
-            searched = Instant::now();
-        }
-    }
+    follower.run(&|| client.is_overdue() || is_terminated.load(Ordering::Relaxed), &mut send)?;
     Ok(ExitStatus::Found)
+}
+
+/// Follows files for the server of `--file`. That ends with this process, so no journal is kept.
+/// `caught_up` gets the followed files once they are read to their present end.
+pub(super) fn run_in_process(
+    command: &SendCommand,
+    client: &Client,
+    progress: &ProgressBar,
+    caught_up: impl FnOnce(HashSet<PathBuf>),
+) -> anyhow::Result<()> {
+    let mut uploader = Uploader::new(client, progress, command);
+    let mut send = |batch: &PendingBatch| {
+        progress.inc(batch.body.len() as u64);
+        match upload(command, batch, &mut uploader) {
+            Err(error) if error.is::<Unreadable>() => note(&format!("{error:#}")),
+            sent => sent?,
+        }
+        Ok(())
+    };
+    let now = Timestamp::now();
+    let tracker = Tracker::new(command, State::default(), Vec::new(), open_files_max(), now);
+    let mut follower = Follower { tracker, journal: None, outbox: Outbox::default() };
+    follower.search(now);
+
+    // The user must not wait for the silence that shows a record to be complete. The caller reads
+    // the files that are not followed, and says what is wrong with them.
+    follower.tracker.assume_silence();
+    follower.outbox.drop_notes();
+    while follower.send_new(&|| now + RECORD_SILENCE, &mut send)? {}
+    caught_up(follower.tracker.followed_paths());
+    follower.run(&|| false, &mut send)
 }
 
 /// How many logs are kept open. Others are opened when they have changed.
@@ -106,7 +132,7 @@ type SendBatch<'s> = dyn FnMut(&PendingBatch) -> anyhow::Result<()> + 's;
 
 struct Follower<'a> {
     tracker: Tracker<'a>,
-    journal: Journal,
+    journal: Option<Journal>,
     outbox: Outbox,
 }
 
@@ -121,7 +147,7 @@ impl<'a> Follower<'a> {
         let mut state = journal.read()?;
         let outbox = Outbox::of(std::mem::take(&mut state.batches));
         let tracker = Tracker::new(command, state, journal.files(), open_max, now);
-        Ok(Follower { tracker, journal, outbox })
+        Ok(Follower { tracker, journal: Some(journal), outbox })
     }
 
     fn summary(&self) -> String {
@@ -137,8 +163,22 @@ impl<'a> Follower<'a> {
                 if count > NAMED_MAX { " and others" } else { "" }
             ),
         };
-        let (files, journal) = (plural(followed, "file"), self.journal.path().display());
-        format!("following {files}{archives}; positions are in {journal}")
+        format!("following {}{archives}", plural(followed, "file"))
+    }
+
+    /// Sends what is appended, until `is_done`.
+    fn run(&mut self, is_done: &dyn Fn() -> bool, send: &mut SendBatch<'_>) -> anyhow::Result<()> {
+        let mut searched = Instant::now();
+        while !is_done() {
+            if !self.send_new(&Timestamp::now, send)? {
+                std::thread::sleep(POLL_INTERVAL);
+            }
+            if searched.elapsed() >= SEARCH_INTERVAL {
+                self.search(Timestamp::now());
+                searched = Instant::now();
+            }
+        }
+        Ok(())
     }
 
     /// Finds new, renamed and changed files.
@@ -166,10 +206,11 @@ impl<'a> Follower<'a> {
     fn commit(&mut self, send: &mut SendBatch<'_>) -> anyhow::Result<()> {
         let (notes, batches) = self.outbox.take();
         notes.iter().for_each(|text| note(text));
-        self.journal.save(self.tracker.arguments(), self.tracker.positions(), &batches)?;
+        let Some(journal) = &mut self.journal else { return batches.iter().try_for_each(send) };
+        journal.save(self.tracker.arguments(), self.tracker.positions(), &batches)?;
         for batch in &batches {
             send(batch)?;
-            self.journal.mark_sent(&batch.id)?;
+            journal.mark_sent(&batch.id)?;
         }
         Ok(())
     }

@@ -36,6 +36,12 @@ impl Pace {
         silence: Duration::from_secs(1),
         delay_max: Duration::from_secs(5),
     };
+    /// A person waits for these lines.
+    pub(super) const WATCHED_PIPE: Pace = Pace {
+        bytes: BATCH_BYTES,
+        silence: Duration::from_millis(100),
+        delay_max: Duration::from_millis(500),
+    };
 }
 
 /// Sends what `reader` holds; `send` passes a body on to the sink.

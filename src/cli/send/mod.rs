@@ -9,6 +9,7 @@ mod delivery;
 mod detect;
 mod follow;
 pub(super) mod fuzzing;
+mod import;
 mod input;
 mod lines;
 mod order;
@@ -23,17 +24,18 @@ mod upload;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use needle_ingest::{Charset, LineCutter, TextNotice};
 
-use super::arguments::ServerArguments;
 use super::arguments::time::{self, human_duration};
+use super::arguments::{FileFormat as Format, ServerArguments};
 use super::client::{Client, Parameters};
 use super::output::{commas, plural, shown};
 use crate::exit::ExitStatus;
 use crate::terminal::{Color, Output, note};
 pub(crate) use bodies::{LineBody, LineOptions};
+pub(crate) use import::{Import, Imported};
 pub(crate) use input::{Reader, stdin};
 pub(crate) use lines::{Pace, for_each_body};
 
@@ -46,7 +48,7 @@ use upload::Uploader;
 const BATCH_BYTES: usize = 1 << 20;
 
 /// Import JSON lines, plain text lines, OTLP files, or traces of Zipkin and Jaeger
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(after_long_help = "\
 Reads log lines as JSON, key=value pairs, columns under a header, or text with a time, a level and
 a service. A line may have a prefix from Docker, Kubernetes or syslog. The lines of a stack trace
@@ -110,28 +112,9 @@ pub(crate) struct SendCommand {
     quiet: bool,
     #[command(flatten)]
     server: ServerArguments,
-}
-
-/// What a file holds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Format {
-    /// Found from the first bytes.
-    #[default]
-    Auto,
-    /// JSON objects: one a line, pretty, or in arrays.
-    Json,
-    /// Plain text lines.
-    Text,
-    /// Each line is one record, stored as it is; only ids are found.
-    Raw,
-    /// OTLP requests as JSON.
-    OtlpJson,
-    /// OTLP requests as protobuf.
-    OtlpProto,
-    /// Spans of Zipkin v2 as JSON.
-    Zipkin,
-    /// Traces as Jaeger's page or API returns them.
-    Jaeger,
+    /// Whether the server is that of `--file`.
+    #[arg(skip)]
+    is_in_process: bool,
 }
 
 /// What is sent at once.
@@ -410,7 +393,11 @@ fn read(
     let mut reader = input.open(progress)?;
     let (format, head) = detect::format(command, input, &mut reader)?;
     let name = input.name();
-    let pace = if input.is_file() { Pace::FILE } else { Pace::PIPE };
+    let pace = match input.is_file() {
+        true => Pace::FILE,
+        false if command.follow => Pace::WATCHED_PIPE,
+        false => Pace::PIPE,
+    };
     let how = (command.line_options(input.written()), pace);
     match format {
         DetectedFormat::Empty => Ok(()),

@@ -123,7 +123,7 @@ impl<'a> Uploader<'a> {
         self.name = input.name();
         self.ordinal = 0;
         self.warned = false;
-        self.may_overlap = input.is_file() && !self.command.follow;
+        self.may_overlap = input.is_file() && !self.command.follow && !self.command.is_in_process;
         self.origin = blake3::Hasher::new();
         // The same batch of the same file is the same, also in another run; what comes through a
         // pipe never is.

@@ -14,7 +14,7 @@ use needle_api::{Completeness, JourneyDiff};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::arguments::{Format, OutputArguments, ServerArguments};
+use super::arguments::{FileArguments, Format, OutputArguments, ServerArguments};
 use super::client::Client;
 use super::output::{LineKind, Printer, shown, verdict};
 use super::response_reader::{Journey, Received};
@@ -87,6 +87,8 @@ pub(crate) struct TraceCommand {
     allow_partial: bool,
     #[command(flatten)]
     output: OutputArguments<TraceFormat>,
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
 }
@@ -241,7 +243,11 @@ fn find(
         several => {
             command.output().note(&format!("no record has the id {id}; these begin with it:"));
             for id in several {
-                command.output().note(&format!("  needle trace {}", shown(id)));
+                command.output().note(&format!(
+                    "  needle trace {}{}",
+                    shown(id),
+                    shown(&super::files::as_flags())
+                ));
             }
         }
     }

@@ -527,12 +527,13 @@ impl<'a> Waterfall<'a> {
                 .iter()
                 .map(|hub| shown(&format!("not followed: {} ({})", hub.id, hub.reason))),
         );
-        lines.extend(
-            journey
-                .linked
-                .iter()
-                .map(|linked| shown(&format!("linked: needle trace {}", linked.trace_id))),
-        );
+        lines.extend(journey.linked.iter().map(|linked| {
+            shown(&format!(
+                "linked: needle trace {}{}",
+                linked.trace_id,
+                crate::cli::files::as_flags()
+            ))
+        }));
         lines
     }
 }

@@ -31,7 +31,11 @@ pub(super) fn run(
     for call in &answer.calls {
         if let Some(repeated) = &call.repeated {
             let (times, id) = (repeated.times, &repeated.trace_id);
-            output.note(&shown(&format!("{times} x {}: needle trace {id}", call.label)));
+            output.note(&shown(&format!(
+                "{times} x {}: needle trace {id}{}",
+                call.label,
+                crate::cli::files::as_flags()
+            )));
         }
     }
     if answer.calls.len() < answer.total {

@@ -57,7 +57,7 @@ pub(crate) struct ServicesCommand {
     #[arg(long, value_name = "QUERY", conflicts_with = "words")]
     query: Option<String>,
     #[command(flatten)]
-    question: QuestionArguments,
+    pub(crate) question: QuestionArguments,
 }
 
 const HEADER: [&str; 10] =
@@ -65,7 +65,7 @@ const HEADER: [&str; 10] =
 
 /// Runs the command.
 pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
-    let QuestionArguments { allow_partial, time, output, server } = &command.question;
+    let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
     let range = time.range(&now)?;
     let client = Client::new(server)?;

@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use needle_api::{ServiceSummary, ServicesAnswer};
 
 use super::{Numbers, query_parameter, table};
-use crate::cli::arguments::{ServerArguments, TimeRange};
+use crate::cli::arguments::{FileArguments, ServerArguments, TimeRange, parse_zone};
 use crate::cli::client::Client;
 use crate::cli::output::rows::{self, Parsed};
 use crate::cli::output::{shown, verdict};
@@ -39,6 +39,12 @@ pub(crate) struct TopCommand {
     /// When to use colours.
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     color: Color,
+    /// Time zone of the times in --file that name none [default: UTC].
+    #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
+    #[arg(requires = "files")]
+    timezone: Option<jiff::tz::TimeZone>,
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
 }
@@ -58,6 +64,8 @@ enum SortKey {
 /// Runs the command.
 pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
+    let files = crate::cli::files::named().inspect(|files| files.follow_pipes());
+    let source = if files.is_some() { "files" } else { client.url() };
     let window = SignedDuration::try_from(command.window).context("--window is too long")?;
     let query = query_parameter(&command.query, &command.server, false)?;
     let mut has_shown = false;
@@ -78,11 +86,7 @@ pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
             }
             Ok(answer) => {
                 output.bytes(CLEAR)?;
-                output.line(&format!(
-                    "{}  last {:?}  (Ctrl-C stops)",
-                    client.url(),
-                    command.window
-                ))?;
+                output.line(&format!("{source}  last {:?}  (Ctrl-C stops)", command.window))?;
                 // The lines above stay on the screen.
                 let room = terminal::rows().saturating_sub(3);
                 let lines = lines(command, &answer, &output)?;

@@ -10,9 +10,12 @@ use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
 use jiff::Zoned;
+use jiff::tz::TimeZone;
 use serde_json::value::RawValue;
 
-use crate::cli::arguments::{SelectionArguments, ServerArguments, TimeArguments};
+use crate::cli::arguments::{
+    FileArguments, SelectionArguments, ServerArguments, TimeArguments, parse_zone,
+};
 use crate::cli::client::{Client, Pages, Search};
 use crate::cli::output::{FieldCheck, csv_header, csv_line, json_line, plural, shown, verdict};
 use crate::exit::{ExitStatus, TimedOut};
@@ -62,6 +65,12 @@ pub(crate) struct ExportCommand {
     quiet: bool,
     #[command(flatten)]
     time: TimeArguments,
+    /// Time zone of the times in --since, --until and --file that name none [default: local, and
+    /// UTC in files].
+    #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
+    timezone: Option<TimeZone>,
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
 }
@@ -98,7 +107,8 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
         bail!("Parquet is binary: write it to a file with > records.parquet");
     }
     let query = command.selection.query(&command.query, Some(&command.server), command.quiet)?;
-    let range = command.time.range(&Zoned::now())?;
+    let zone = command.timezone.clone().unwrap_or_else(TimeZone::system);
+    let range = command.time.range(&Zoned::now().with_time_zone(zone))?;
     let client = Client::new(&command.server)?;
     let search = Search { query, range, newest_first: false };
     let mut pages = client.search(&search, (!search.is_sorted()).then_some(FIRST_PAGE_RECORDS));
@@ -302,9 +312,9 @@ fn progress(command: &ExportCommand) -> ProgressBar {
 fn watch_ctrl_c() -> anyhow::Result<Arc<AtomicBool>> {
     let interrupted = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&interrupted);
-    super::on_ctrl_c(move || {
+    crate::shutdown::on_ctrl_c(move || {
         if flag.swap(true, Ordering::Relaxed) {
-            std::process::exit(130);
+            crate::temporary_folder::remove_and_exit(130);
         }
     })?;
     Ok(interrupted)

@@ -20,9 +20,10 @@ use super::selecting::SelectingArguments;
 use super::tail;
 use crate::cli::analysis::patterns;
 use crate::cli::arguments::{
-    OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
+    FileArguments, OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
 };
 use crate::cli::client::{Client, Search};
+use crate::cli::files;
 use crate::cli::output::{LineKind, Printer, commas, verdict};
 use crate::cli::response_reader::{QueryDescription, Record, oldest_first};
 use crate::exit::ExitStatus;
@@ -41,7 +42,8 @@ const LIMIT_DEFAULT: usize = 200;
   needle grep req-7f3a9c1e --json | jq .body
   needle grep 'level>=warn | count() by service every 1m' --since 1h --chart
   needle grep \"| parse 'took <ms> ms' | where ms>500 | sort -ms\"
-  kubectl logs deploy/payments | needle grep --stdin -R ERROR
+  needle grep --level error --file logs/
+  kubectl logs deploy/payments | needle grep --stdin ERROR
 
 Quote queries with > or |, because the shell reads these characters.
 
@@ -71,15 +73,12 @@ pub(crate) struct GrepCommand {
     /// With `| count() ...`: show groups over time as columns, other numbers as bars.
     #[arg(long)]
     chart: bool,
-    /// Search the log lines on stdin; needs no server.
-    #[arg(long)]
-    stdin: bool,
-    /// With --stdin: the character set of the text, such as gbk [default: detected].
-    #[arg(long, value_name = "LABEL", requires = "stdin")]
-    encoding: Option<needle_ingest::Charset>,
+    /// Filter the log lines on stdin as they come, and print them unchanged; needs no server.
+    #[arg(long, conflicts_with = "files")]
+    pub(crate) stdin: bool,
     /// Keep printing new matches, as needle tail does.
     #[arg(short, long, conflicts_with_all = ["stdin", "ids", "request", "count"])]
-    follow: bool,
+    pub(crate) follow: bool,
     /// Maximum number of matches, the newest ones; 0 for all [default: 200, all for an id].
     #[arg(short = 'm', long, visible_short_alias = 'n', alias = "tail", value_name = "N")]
     limit: Option<usize>,
@@ -90,6 +89,8 @@ pub(crate) struct GrepCommand {
     time: TimeArguments,
     #[command(flatten)]
     output: OutputArguments,
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
     /// Whether the query asks for an id, so that all time is searched.
@@ -104,9 +105,9 @@ impl GrepCommand {
         (self.before_context.unwrap_or(both), self.after_context.unwrap_or(both))
     }
 
-    /// Whether only the last hour is searched, because neither a time nor an id was given.
+    /// Whether only the last hour is searched, because no time, no id and no file was given.
     fn searches_last_hour(&self) -> bool {
-        self.time.is_empty() && !self.asks_for_id
+        self.time.is_empty() && !self.asks_for_id && self.files.files.is_empty()
     }
 }
 
@@ -119,6 +120,12 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
     let query = command.selecting.whole(Some(&command.server), command.output.quiet)?;
     if command.follow {
         return tail::follow(query, command.limit, command.time, command.output, &command.server);
+    }
+
+    // The neighbours of a match and its journey may be anywhere in the files.
+    if let Some(files) = files::named().filter(|_| !command.request && command.context() == (0, 0))
+    {
+        files.want_only_matches(&parse_query(&query)?);
     }
     let client = Client::new(&command.server)?;
     command.asks_for_id = command.time.is_empty() && asks_for_id(&client, &query);

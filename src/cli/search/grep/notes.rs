@@ -2,7 +2,6 @@
 //! and what the server suggests.
 
 use std::io::IsTerminal;
-use std::path::Path;
 
 use jiff::Timestamp;
 use needle_api::RemarkKind;
@@ -10,6 +9,7 @@ use needle_api::RemarkKind;
 use super::GrepCommand;
 use crate::cli::arguments::Format;
 use crate::cli::client::{Client, Search};
+use crate::cli::files;
 use crate::cli::output::{example_line, plural, shown};
 use crate::cli::suggestions::{self, Suggestion};
 
@@ -32,9 +32,6 @@ pub(super) fn print(
     if command.output.quiet {
         return;
     }
-    if !printed.has_matches {
-        named_file(&command.selecting.query).iter().for_each(|hint| command.output.note(hint));
-    }
 
     // A script that has its records does not wait for more.
     let is_for_script = command.ids || command.output.format() != Format::Human;
@@ -42,7 +39,12 @@ pub(super) fn print(
     if !(printed.has_matches && is_for_script) {
         suggestions = suggestions::of(client, search, &command.output);
     }
-    suggestions.retain(|it| !printed.has_matches || it.remark.kind == RemarkKind::Looser);
+
+    // The other suggestions speak of all records, and the server of large files has only some.
+    let has_skipped = files::named().is_some_and(|files| files.has_skipped());
+    if printed.has_matches || has_skipped {
+        suggestions.retain(|it| it.remark.kind == RemarkKind::Looser);
+    }
 
     for suggestion in &suggestions {
         if !printed.notes.contains(&suggestion.remark.text) {
@@ -116,40 +118,20 @@ pub(super) fn print_unread_input(command: &GrepCommand) {
     let is_pipe = rustix::fs::fstat(&stdin)
         .is_ok_and(|stat| rustix::fs::FileType::from_raw_mode(stat.st_mode).is_fifo());
     if is_pipe && rustix::io::ioctl_fionread(&stdin).is_ok_and(|bytes| bytes > 0) {
-        command.output.note("stdin is a pipe, but the server was searched: did you mean --stdin?");
+        command.output.note(match files::named() {
+            Some(_) => "stdin is a pipe, but it was not read: add --file -",
+            None => "stdin is a pipe, but the server was searched: did you mean --stdin?",
+        });
     }
 }
 
 /// Says so if `--stdin` would wait for the keyboard, and refuses a file in the place of a word.
 pub(super) fn before_reading_stdin(command: &GrepCommand) -> anyhow::Result<()> {
-    let is_keyboard = std::io::stdin().is_terminal();
-    match named_file(&command.selecting.query) {
-        Some(hint) if is_keyboard => anyhow::bail!(hint),
-        Some(hint) => command.output.note(&hint),
-        None if is_keyboard => command.output.note("reading lines from the terminal; Ctrl-D ends"),
-        None => {}
+    if !std::io::stdin().is_terminal() {
+        return Ok(());
     }
+    let names_file = command.selecting.query.iter().any(|word| files::names_file(word));
+    anyhow::ensure!(!names_file, "--stdin would read the keyboard: use --file in its place");
+    command.output.note("reading lines from the terminal; Ctrl-D ends");
     Ok(())
-}
-
-/// A hint if one of the words is the name of a file.
-fn named_file(words: &[String]) -> Option<String> {
-    let file = words.iter().find(|word| word.contains(['.', '/']) && Path::new(word).is_file())?;
-    let rest: Vec<&str> = words.iter().filter(|word| *word != file).map(String::as_str).collect();
-    let rest = if rest.is_empty() { "WORD".to_owned() } else { rest.join(" ") };
-    Some(format!("{file} is a file: to search it, type needle grep --stdin {rest} < {file}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_file_among_the_words_is_named() {
-        let words =
-            |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
-        let hint = named_file(&words(&["declined", "./Cargo.toml"])).unwrap();
-        assert!(hint.ends_with("needle grep --stdin declined < ./Cargo.toml"), "{hint}");
-        assert_eq!(named_file(&words(&["declined", "no.such.file", "src"])), None);
-    }
 }

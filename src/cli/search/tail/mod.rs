@@ -12,8 +12,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::selecting::SelectingArguments;
-use crate::cli::arguments::{OutputArguments, ServerArguments, TimeArguments, TimeRange};
+use crate::cli::arguments::{
+    FileArguments, OutputArguments, RANGE_DEFAULT, ServerArguments, TimeArguments, TimeRange,
+};
 use crate::cli::client::{Client, Search, remove_refused, rows_parameter};
+use crate::cli::files;
 use crate::cli::output::{LineKind, Printer, commas};
 use crate::cli::response_reader::{Record, oldest_first};
 use crate::cli::suggestions::print_looser;
@@ -30,7 +33,7 @@ use sse::{Event, EventStream};
   needle tail -q --since 10m --timeout 1m 'card declined'
 
 Reconnects and continues where it stopped; records that could not be shown are counted on stderr.
-Stops with Ctrl-C, after --timeout, or with -q at the first match.")]
+Stops with Ctrl-C, after --timeout, with -q at the first match, or at the end of `--file -`.")]
 pub(crate) struct TailCommand {
     #[command(flatten)]
     selecting: SelectingArguments,
@@ -45,6 +48,8 @@ pub(crate) struct TailCommand {
     since: Option<String>,
     #[command(flatten)]
     output: OutputArguments,
+    #[command(flatten)]
+    pub(crate) files: FileArguments,
     #[command(flatten)]
     server: ServerArguments,
 }
@@ -79,7 +84,7 @@ pub(crate) fn follow(
     anyhow::ensure!(time.until.is_none(), "--until has no effect on new records: leave it out");
     let now = output.now();
     let since = (!time.is_empty()).then(|| time.range(&now)).transpose()?;
-    super::on_ctrl_c(exit_interrupted)?;
+    crate::shutdown::on_ctrl_c(exit_interrupted)?;
     let mut tail = Tail {
         client: Client::new(server)?,
         printer: Printer::new(&output)?,
@@ -94,7 +99,7 @@ pub(crate) fn follow(
 
     // A looser query is looked for among the last hour's records, while new ones are printed.
     if tail.printer.is_human() && !tail.query.trim().is_empty() {
-        let range = TimeArguments::default().range_or_last_hour(&now)?;
+        let range = TimeArguments::default().range_or_last(RANGE_DEFAULT, &now)?;
         let search = Search { query: tail.query.clone(), range, newest_first: false };
         let client = tail.client.clone();
         let output = output.clone();
@@ -108,7 +113,9 @@ pub(crate) fn follow(
         Err(error) if error.downcast_ref::<TimedOut>().is_some() => {
             Ok(if tail.seen > 0 { ExitStatus::Found } else { ExitStatus::TimedOut })
         }
-        outcome => outcome.map(|()| ExitStatus::Found),
+        outcome => {
+            outcome.map(|()| if tail.seen > 0 { ExitStatus::Found } else { ExitStatus::Nothing })
+        }
     }
 }
 
@@ -140,6 +147,9 @@ impl Tail {
                 Ok(mut events) => {
                     // After connecting, so that no record is missed between the two.
                     self.print_history()?;
+                    if let Some(files) = files::named().filter(|_| !connected) {
+                        files.follow_pipes();
+                    }
                     if std::mem::replace(&mut connected, true) && pause > RECONNECT_MIN {
                         terminal::note("connected again");
                     }
@@ -237,7 +247,13 @@ impl Tail {
                 self.printer.flush()?;
             }
             match events.next() {
-                Ok(Some(event)) => self.event(event)?,
+                Ok(Some(event)) => {
+                    let is_last = is_end_of_files(&event);
+                    self.event(event)?;
+                    if is_last {
+                        break;
+                    }
+                }
                 Ok(None) => return Ok(Some("the server ended the connection".to_owned())),
                 Err(_) if self.client.is_overdue() => return Err(TimedOut.into()),
                 Err(error) => return Ok(Some(format!("the connection broke ({error})"))),
@@ -283,6 +299,16 @@ impl Tail {
     }
 }
 
+/// Tells the files how far the tail is. Returns whether they have no further record.
+fn is_end_of_files(event: &Event) -> bool {
+    let position = || event.id.as_ref()?.parse().ok();
+    let Some((files, position)) = files::named().zip(position()) else { return false };
+    files.note_tail_position(position);
+
+    // Several records may have one position, but a heartbeat follows them all.
+    event.name == "heartbeat" && files.have_ended_before(position)
+}
+
 /// The server refused the request.
 #[derive(Debug, thiserror::Error)]
 #[error("the server refused to follow")]
@@ -292,5 +318,5 @@ struct Refused;
 fn exit_interrupted() {
     // The printing thread holds this lock while it writes whole lines.
     let _stdout = io::stdout().lock();
-    std::process::exit(130);
+    crate::temporary_folder::remove_and_exit(130);
 }

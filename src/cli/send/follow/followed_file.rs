@@ -16,7 +16,7 @@ use super::outbox::{BatchKind, Outbox};
 use super::position::{Position, Stamp};
 
 /// After so long without a new line, the last record is taken for complete.
-const RECORD_SILENCE: Duration = Duration::from_secs(1);
+pub(super) const RECORD_SILENCE: Duration = Duration::from_secs(1);
 /// After so long, a line without its line break is taken for complete. A record that keeps growing
 /// is cut after as long.
 pub(super) const LINE_SILENCE: Duration = Duration::from_secs(10);
@@ -75,6 +75,13 @@ impl FollowedFile {
     /// Whether the file has not changed for so long.
     pub(super) fn is_silent_for(&self, duration: Duration, now: Timestamp) -> bool {
         has_passed(duration, self.active, now)
+    }
+
+    /// Counts the silence of the file from its last change, and not from when it was found.
+    pub(super) fn assume_silence(&mut self) {
+        if let Some((_, stamp)) = &self.place {
+            self.active = self.active.min(stamp.modified);
+        }
     }
 
     /// Whether the last search found its file in another state than the position has.

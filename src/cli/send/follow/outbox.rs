@@ -81,6 +81,10 @@ impl Outbox {
         }
     }
 
+    pub(super) fn drop_notes(&mut self) {
+        self.notes.clear();
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= OUTBOX_BYTES_MAX
     }

@@ -502,7 +502,7 @@ fn a_file_without_a_log_beside_it_is_sent_and_skipped_files_are_named() {
     world.expect(&sent);
     let summary = world.follower.as_ref().unwrap().summary();
     let [one, other] = ["logs/app.log.1", "logs/gone.log.gz"].map(|name| world.at(name));
-    assert!(summary.contains(&format!(": {}, {};", one.display(), other.display())), "{summary}");
+    assert!(summary.ends_with(&format!(": {}, {}", one.display(), other.display())), "{summary}");
 }
 
 #[test]

@@ -133,6 +133,17 @@ impl<'a> Tracker<'a> {
         (places(false).count() as u64, skipped)
     }
 
+    /// The files that are sent.
+    pub(super) fn followed_paths(&self) -> HashSet<PathBuf> {
+        let sent = self.files.iter().filter(|file| !file.position.is_skipped);
+        sent.filter_map(|file| Some(file.place.as_ref()?.0.clone())).collect()
+    }
+
+    /// Counts the silence of each file from its last change.
+    pub(super) fn assume_silence(&mut self) {
+        self.files.iter_mut().for_each(FollowedFile::assume_silence);
+    }
+
     /// Reads up to a batch of a content. Returns whether it has more.
     pub(super) fn read(&mut self, index: usize, now: Timestamp, outbox: &mut Outbox) -> bool {
         let (command, file) = (self.command, &self.files[index]);

@@ -8,7 +8,7 @@ use needle_ingest::{IngestSettings, Previewer};
 use needle_storage::model::{
     LogRow, LogsBuilder, Record, RecordsView, Signal, Tenant, UnixNanos, Value, ValueKind,
 };
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Predicate, without};
 use needle_storage::{BodyFormat, DecodedRequest, RawRequest};
 use serde_json::value::RawValue;
 
@@ -79,7 +79,7 @@ impl RecordReader {
             previewer: Previewer::new(IngestSettings::default()),
             prints_lines,
             needs_ids: command.ids || command.request,
-            options: LineOptions { charset: command.encoding, ..LineOptions::default() },
+            options: LineOptions { charset: command.files.encoding, ..LineOptions::default() },
         })
     }
 
@@ -212,9 +212,11 @@ impl RecordReader {
         let texts = texts_of(&preview.lines);
         let texts = RecordsView::new(texts.signal, &texts.records);
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
+        let mut in_range = Vec::from_iter(0..view.len() as u32);
+        in_range.retain(|row| self.is_in_range(view.time(*row as usize)));
+        let matches = select(&self.predicate, &view, &texts, in_range);
         let records = preview.lines.into_iter().enumerate().map(|(row, lines)| {
-            let is_match =
-                self.is_in_range(view.time(row)) && holds(&self.predicate, &view, &texts, row);
+            let is_match = matches.binary_search(&(row as u32)).is_ok();
             make(lines, is_match, &|| view.record(row))
         });
         records.collect()
@@ -276,19 +278,25 @@ fn texts_of(lines: &[String]) -> DecodedRequest {
     DecodedRequest { signal: Signal::Logs, records: builder.finish(), has_own_timestamps: false }
 }
 
-/// Whether a record matches. Words are also looked for in its lines: there the values of fields
-/// are words, too.
-fn holds(
+/// Those of some ascending rows that match. Words are also looked for in the lines of a record:
+/// there the values of fields are words, too.
+fn select(
     predicate: &Predicate,
     records: &RecordsView<'_>,
     lines: &RecordsView<'_>,
-    row: usize,
-) -> bool {
+    rows: Vec<u32>,
+) -> Vec<u32> {
+    let matching = |rows, inner| select(inner, records, lines, rows);
+    let others = |rows: Vec<u32>, inner| without(rows.clone(), &matching(rows, inner));
     match predicate {
-        Predicate::And(all) => all.iter().all(|inner| holds(inner, records, lines, row)),
-        Predicate::Or(any) => any.iter().any(|inner| holds(inner, records, lines, row)),
-        Predicate::Not(inner) => !holds(inner, records, lines, row),
-        Predicate::Text(_) => predicate.matches(records, row) || predicate.matches(lines, row),
-        predicate => predicate.matches(records, row),
+        Predicate::And(all) => all.iter().fold(rows, matching),
+        Predicate::Or(any) => without(rows.clone(), &any.iter().fold(rows, others)),
+        Predicate::Not(inner) => others(rows, inner),
+        Predicate::Text(_) => {
+            let rest = without(rows.clone(), &predicate.select(records, &rows));
+            let in_lines = predicate.select(lines, &rest);
+            without(rows, &without(rest, &in_lines))
+        }
+        predicate => predicate.select(records, &rows),
     }
 }

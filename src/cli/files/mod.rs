@@ -1,0 +1,177 @@
+//! `--file`: lets a reading command answer from files, without a server.
+//!
+//! The first client of the command starts a `server` in this process, and the reader of `needle
+//! send` imports the files into it. Every client of the process then talks to that server. So a
+//! command has no code of its own for files, and it cannot reach the configured server.
+
+mod server;
+mod typed;
+
+use std::sync::{OnceLock, mpsc};
+use std::time::Duration;
+
+use anyhow::anyhow;
+use jiff::Zoned;
+use needle_ingest::BodyFilter;
+use needle_query::Query;
+use needle_storage::predicate::Predicate;
+
+use super::arguments::{FileArguments, TimeArguments, TimeRange};
+use super::client::{self, Client};
+use super::send::{Import, Imported};
+use crate::exit::{ExitStatus, TimedOut};
+pub(crate) use server::{Purpose, TemporaryServer};
+pub(super) use typed::{TypedFlags, names_file, note_files_among_words};
+
+/// The files of this process.
+static NAMED: OnceLock<Files> = OnceLock::new();
+
+/// The files that a command reads in place of a server.
+pub(crate) struct Files {
+    arguments: FileArguments,
+    purpose: Purpose,
+    flags: TypedFlags,
+    /// The command needs no records but its matches.
+    wanted: OnceLock<Predicate>,
+    /// The first client loads them. An error is kept too, because a pipe can be read only once.
+    loaded: OnceLock<anyhow::Result<Loaded>>,
+    /// The id behind the last record, once all inputs have ended.
+    end: OnceLock<u64>,
+}
+
+/// The server with the records that the files had at the start.
+struct Loaded {
+    server: TemporaryServer,
+    import: Import,
+    imported: Imported,
+}
+
+/// Makes all clients of this process read the files.
+pub(super) fn replace_server(arguments: FileArguments, purpose: Purpose, flags: TypedFlags) {
+    crate::allocator::restart_with_server_options();
+    let (wanted, loaded, end) = Default::default();
+    NAMED.get_or_init(|| Files { arguments, purpose, flags, wanted, loaded, end });
+    client::replace_server(|timeout| named().expect("the files are named").client(timeout));
+}
+
+/// The files, if the command reads any.
+pub(crate) fn named() -> Option<&'static Files> {
+    NAMED.get()
+}
+
+/// A time range with both ends. A missing one is that of the files. On a server, the range ends now
+/// and has the length `default`.
+pub(crate) fn closed_range(
+    time: &TimeArguments,
+    now: &Zoned,
+    default: jiff::SignedDuration,
+) -> anyhow::Result<TimeRange> {
+    let given = time.range(now)?;
+    let Some(all) = named().and_then(|files| files.loaded()?.server.time_range()) else {
+        return time.range_or_last(default, now);
+    };
+
+    // After the end of a file, its services have not gone silent.
+    let shortest = jiff::SignedDuration::from_nanos(1);
+    let before_end = given.end.and_then(|end| end.checked_sub(shortest).ok());
+    let after_start = given.start.and_then(|start| start.checked_add(shortest).ok());
+    let start = given.start.or(all.start.into_iter().chain(before_end).min());
+    let end = given.end.or(all.end.max(after_start));
+    Ok(TimeRange { start, end })
+}
+
+/// The exit status of a command. Its answer is partial if some lines could not be read.
+pub(super) fn exit_status(status: ExitStatus) -> ExitStatus {
+    let is_partial = named().is_some_and(|files| {
+        files.loaded().is_some_and(|it| !it.imported.is_whole) && !files.flags.allow_partial
+    });
+    if is_partial && status != ExitStatus::TimedOut { ExitStatus::Partial } else { status }
+}
+
+/// What another command needs to read the same files, after a space. Empty without files.
+pub(crate) fn as_flags() -> String {
+    named().map(|files| typed::as_flags(&files.arguments, &files.flags)).unwrap_or_default()
+}
+
+impl Files {
+    /// Lets the import skip lines that a query cannot match. Call it before the first client.
+    pub(crate) fn want_only_matches(&self, query: &Query) {
+        if !query.has_steps() && !query.makes_table() && !query.asks_for_patterns() {
+            self.wanted.get_or_init(|| query.filter().clone());
+        }
+    }
+
+    /// Whether the server lacks records that the query cannot match.
+    pub(crate) fn has_skipped(&self) -> bool {
+        self.loaded().is_some_and(|it| it.imported.has_skipped)
+    }
+
+    /// Whether one of them is stdin.
+    pub(crate) fn has_stdin(&self) -> bool {
+        self.arguments.files.iter().any(|file| file.as_os_str() == "-")
+    }
+
+    /// Begins to read the pipes of a command that follows. Their lines are new records from now on.
+    pub(crate) fn follow_pipes(&'static self) {
+        let Some(Loaded { server, import, .. }) = self.loaded() else { return };
+        import.follow_pipes(|| {
+            self.end.get_or_init(|| server.next_record());
+        });
+    }
+
+    /// Notes that a tail has printed the records before an id. The import waits for a slow tail.
+    pub(crate) fn note_tail_position(&self, next_record: u64) {
+        if let Some(loaded) = self.loaded() {
+            loaded.server.set_tail_position(next_record);
+        }
+    }
+
+    /// Whether the inputs are pipes that have ended, and have no record from this id on.
+    pub(crate) fn have_ended_before(&self, record: u64) -> bool {
+        self.end.get().is_some_and(|end| *end <= record)
+    }
+
+    /// The link that signs a browser in and leads to a page, and a private file that redirects to
+    /// it. Other users can read the arguments of a browser, so it must get the file.
+    pub(crate) fn link_and_redirect(&self, page: &str) -> anyhow::Result<(String, String)> {
+        let server = &self.loaded().expect("a client has loaded the files").server;
+        let link = server.link_to(page);
+        let path = server.folder().join("open.html");
+        let target = link.replace('&', "&amp;");
+        let html = format!("<!doctype html><meta http-equiv=refresh content=\"0;url={target}\">\n");
+        std::fs::write(&path, html)?;
+        Ok((link, path.display().to_string()))
+    }
+
+    fn loaded(&self) -> Option<&Loaded> {
+        self.loaded.get()?.as_ref().ok()
+    }
+
+    fn client(&'static self, timeout: Option<Duration>) -> anyhow::Result<Client> {
+        let begun = std::time::Instant::now();
+        match self.loaded.get_or_init(|| self.load_within(timeout)) {
+            Ok(it) => Ok(it.server.client(timeout.map(|all| all.saturating_sub(begun.elapsed())))),
+            Err(error) if error.is::<TimedOut>() => Err(TimedOut.into()),
+            Err(error) => Err(anyhow!("{error:#}")),
+        }
+    }
+
+    /// A read of a pipe has no time limit, so another thread waits for it.
+    fn load_within(&'static self, timeout: Option<Duration>) -> anyhow::Result<Loaded> {
+        let Some(timeout) = timeout else { return self.load() };
+        let (sender, loaded) = mpsc::channel();
+        std::thread::spawn(move || sender.send(self.load()));
+        loaded.recv_timeout(timeout).unwrap_or(Err(TimedOut.into()))
+    }
+
+    fn load(&self) -> anyhow::Result<Loaded> {
+        let server = TemporaryServer::start(self.purpose)?;
+        let zone = self.flags.zone.clone();
+        let import = Import::new(server.client(None), &self.arguments, zone, self.flags.is_quiet)?;
+        let imported = match self.purpose {
+            Purpose::Ask => import.read(self.wanted.get().and_then(BodyFilter::of).as_ref())?,
+            Purpose::Follow | Purpose::Browse => import.follow_files()?,
+        };
+        Ok(Loaded { server, import, imported })
+    }
+}

@@ -1,0 +1,192 @@
+//! Runs a server in this process, on a folder that is removed at the end.
+//!
+//! It is the server of `needle serve`, so it gives the same answers. Clients of this process call
+//! its routes directly. Only `needle open` gives it a port, and then it requires a token.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::middleware::{self, Next};
+use axum::response::Response;
+use jiff::Timestamp;
+use needle_ingest::Ingest;
+use needle_storage::Store;
+use needle_storage::model::{Tenant, UnixNanos};
+use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use crate::cli::arguments::TimeRange;
+use crate::cli::client::Client;
+use crate::serve::{self, Listeners, Server};
+use crate::settings::{ServeFlags, Settings};
+use crate::{shutdown, temporary_folder};
+
+/// The address in the links of a server without a port. No host has it (RFC 2606, section 2).
+const URL_WITHOUT_PORT: &str = "http://files.invalid";
+/// A write waits while the tail has so many records left. A tail that is far behind skips some.
+const TAIL_BEHIND_RECORDS_MAX: u64 = 10_000;
+
+/// What a command does with the files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// It reads them to their end, and then asks.
+    Ask,
+    /// It also reads what is appended to them.
+    Follow,
+    /// It follows them, and a browser asks.
+    Browse,
+}
+
+/// The server. It runs until the process ends, because a shutdown would flush records for nothing.
+pub(crate) struct TemporaryServer {
+    routes: Router,
+    runtime: Handle,
+    writes: WriteCheck,
+    folder: PathBuf,
+    url: String,
+    token: Option<String>,
+}
+
+/// Decides when the server takes the next request with records.
+#[derive(Clone)]
+struct WriteCheck {
+    store: Arc<Store>,
+    /// The id of the next record that a tail prints; none without a tail.
+    tail_position: watch::Sender<Option<u64>>,
+}
+
+impl TemporaryServer {
+    pub(crate) fn start(purpose: Purpose) -> anyhow::Result<TemporaryServer> {
+        let runtime = serve::runtime()?;
+        let server = runtime.block_on(TemporaryServer::start_on(runtime.handle(), purpose))?;
+        std::mem::forget(runtime);
+        Ok(server)
+    }
+
+    async fn start_on(runtime: &Handle, purpose: Purpose) -> anyhow::Result<TemporaryServer> {
+        shutdown::remove_folder_at_signal()?;
+        let parent = std::env::temp_dir();
+        let folder = temporary_folder::create(&parent).with_context(|| cannot_keep(&parent))?;
+        let mut settings = settings(&folder, purpose)?;
+
+        let mut url = URL_WITHOUT_PORT.to_owned();
+        let mut listener = None;
+        let mut token = None;
+        if purpose == Purpose::Browse {
+            let address = SocketAddr::from(([127, 0, 0, 1], 0));
+            let bound =
+                TcpListener::bind(address).await.context("cannot open a port for the UI")?;
+
+            // Cookies are not separated by port (RFC 6265, section 8.5), but they are by path.
+            let address = bound.local_addr()?;
+            url = format!("http://{address}/files-{}", address.port());
+            listener = Some(bound);
+            token = Some(require_token(&mut settings, &folder).context(cannot_keep(&parent))?);
+        }
+        settings.external_url = Some(url.clone());
+
+        let server = Server::start(&settings, Listeners::of_http(listener)).await;
+        let server = server.with_context(|| cannot_keep(&parent))?;
+        let writes = WriteCheck { store: server.store(), tail_position: watch::Sender::new(None) };
+        let routes = server.http_routes();
+        let routes = routes.layer(middleware::from_fn_with_state(writes.clone(), check_write));
+        std::mem::forget(server);
+        Ok(TemporaryServer { routes, runtime: runtime.clone(), writes, folder, url, token })
+    }
+
+    pub(crate) fn client(&self, timeout: Option<Duration>) -> Client {
+        Client::of_routes(self.routes.clone(), self.runtime.clone(), self.token.clone(), timeout)
+    }
+
+    /// The times of all records; none if there are no records.
+    pub(super) fn time_range(&self) -> Option<TimeRange> {
+        let (first, last) = self.writes.store.snapshot(&Tenant::default()).time_bounds()?;
+        let time = |nanos: UnixNanos| Timestamp::from_nanosecond(nanos.0.into()).ok();
+        Some(TimeRange { start: time(first), end: time(last.saturating_add_signed(1)) })
+    }
+
+    /// The id that the next record gets.
+    pub(super) fn next_record(&self) -> u64 {
+        self.writes.store.accepted().borrow().0
+    }
+
+    pub(super) fn set_tail_position(&self, next_record: u64) {
+        self.writes.tail_position.send_replace(Some(next_record));
+    }
+
+    /// The link that signs a browser in, and leads to a page of the UI.
+    pub(super) fn link_to(&self, page: &str) -> String {
+        let mut parameters = url::form_urlencoded::Serializer::new(String::new());
+        parameters.append_pair("token", self.token.as_deref().unwrap_or_default());
+        format!("{}/enter?{}", self.url, parameters.append_pair("page", page).finish())
+    }
+
+    /// The folder that only this user can read.
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+}
+
+/// The default settings, with less memory. Neither a file nor a variable changes them.
+fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
+    let flags = ServeFlags { data: Some(folder.to_owned()), ..ServeFlags::default() };
+    let mut settings = Settings::load(None, &flags)?;
+    let storage = &mut settings.storage;
+    storage.is_temporary = true;
+    storage.disk_reserve_bytes = 0;
+    storage.flush_bytes = storage.flush_bytes.min(24 << 20);
+    storage.memtable_bytes_max = storage.memtable_bytes_max.min(64 << 20);
+    storage.merge_bytes_max = storage.merge_bytes_max.min(32 << 20);
+
+    // A merge pays off only over many queries.
+    if purpose == Purpose::Ask {
+        storage.merge_rows_max = 1;
+    }
+
+    // Nobody else waits for this server, and the user can press Ctrl-C.
+    let web = &mut settings.web;
+    web.query_timeout_max_ms = 3_600_000;
+    web.query_timeout_ms = web.query_timeout_max_ms;
+
+    // A heartbeat tells a tail that it has printed all lines of a pipe.
+    if purpose == Purpose::Follow {
+        web.tail_heartbeat_ms = 50;
+    }
+    Ok(settings)
+}
+
+/// Makes a random token the only one of a server.
+fn require_token(settings: &mut Settings, folder: &Path) -> std::io::Result<String> {
+    let token = format!("{:032x}", rand::random::<u128>());
+    std::fs::write(folder.join("admin"), &token)?;
+    settings.token_folder = Some(folder.to_owned());
+    Ok(token)
+}
+
+fn cannot_keep(parent: &Path) -> String {
+    format!("cannot keep records in {} (TMPDIR names another folder)", parent.display())
+}
+
+async fn check_write(State(check): State<WriteCheck>, request: Request, next: Next) -> Response {
+    if !Ingest::is_write(request.method(), request.uri().path()) {
+        return next.run(request).await;
+    }
+
+    // A server lets its senders retry until the disk has room again. Here the user is waiting.
+    if let Some(failure) = check.store.flush_failure() {
+        let message = format!("{}: {failure}", cannot_keep(&std::env::temp_dir()));
+        return needle_web::deny(StatusCode::INSUFFICIENT_STORAGE, message);
+    }
+
+    let accepted = check.store.accepted().borrow().0;
+    let is_near = |position: u64| accepted.saturating_sub(position) < TAIL_BEHIND_RECORDS_MAX;
+    drop(check.tail_position.subscribe().wait_for(|it| it.is_none_or(is_near)).await);
+    next.run(request).await
+}

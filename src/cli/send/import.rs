@@ -1,0 +1,285 @@
+//! Sends the files of `--file` to the server of this process, as `needle send` would.
+
+use std::io::IsTerminal as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use indicatif::{ProgressBar, ProgressDrawTarget};
+use needle_ingest::{BodyFilter, TextNotice};
+
+use super::input::{self, Input, Listing, Unreadable};
+use super::upload::Uploader;
+use super::{BATCH_BYTES, Batch, SendCommand, Sink, Target, follow, progress, read};
+use crate::cli::arguments::FileArguments;
+use crate::cli::client::Client;
+use crate::cli::output::shown;
+use crate::exit::FAILURE;
+use crate::temporary_folder;
+use crate::terminal::note;
+
+/// An import that takes longer shows its progress.
+const PROGRESS_DELAY: Duration = Duration::from_secs(1);
+/// So many bytes of each input are never skipped. The notes on a search need some of its records.
+const UNSKIPPED_BYTES: usize = 4 * BATCH_BYTES;
+
+/// The inputs, and how they are read.
+pub(crate) struct Import {
+    command: Arc<SendCommand>,
+    client: Client,
+    inputs: Vec<Input>,
+    has_unreadable: bool,
+}
+
+/// What became of the inputs.
+pub(crate) struct Imported {
+    /// Whether no file and no line was refused.
+    pub(crate) is_whole: bool,
+    /// Whether lines were left out that the query cannot match.
+    pub(crate) has_skipped: bool,
+}
+
+impl Import {
+    /// Lists the inputs. `zone` is that of times without one.
+    pub(crate) fn new(
+        client: Client,
+        arguments: &FileArguments,
+        zone: Option<String>,
+        is_quiet: bool,
+    ) -> anyhow::Result<Import> {
+        let mut files = Vec::new();
+        for pattern in &arguments.files {
+            files.extend(expand(pattern)?);
+        }
+        let Listing { inputs, unreadable, .. } = input::find(&files)?;
+        for error in &unreadable {
+            note(&shown(&error.to_string()));
+        }
+        let has_stdin = inputs.iter().any(|input| input.path.is_none());
+        if has_stdin && !is_quiet && std::io::stdin().is_terminal() {
+            note("reading lines from the terminal; Ctrl-D ends");
+        }
+
+        let command = SendCommand {
+            files,
+            format: arguments.file_format,
+            encoding: arguments.encoding,
+            service: arguments.file_service.clone(),
+            timezone: zone,
+            quiet: is_quiet,
+            is_in_process: true,
+            ..SendCommand::default()
+        };
+        let has_unreadable = !unreadable.is_empty();
+        Ok(Import { command: Arc::new(command), client, inputs, has_unreadable })
+    }
+
+    /// Reads all inputs to their end. With a filter, it leaves out batches without a match.
+    pub(crate) fn read(&self, filter: Option<&BodyFilter>) -> anyhow::Result<Imported> {
+        ensure!(!self.inputs.is_empty(), "--file names no file: the folder has none to read");
+        let progress = DelayedProgress::start(&self.command, &self.inputs);
+        let sent = send(&self.command, &self.client, &self.inputs, filter, &progress.bar)?;
+        ensure!(sent.unreadable < self.inputs.len(), "no file could be read");
+        Ok(self.imported(&sent))
+    }
+
+    /// Reads the files to their present end, and goes on in the background when they grow.
+    pub(crate) fn follow_files(&self) -> anyhow::Result<Imported> {
+        let mut files = self.inputs.clone();
+        files.retain(|input| {
+            input.is_file() && input.metadata.as_ref().is_some_and(|it| it.len() > 0)
+        });
+        let progress = DelayedProgress::start(&self.command, &files);
+        let (sender, caught_up) = mpsc::channel();
+        let command =
+            SendCommand { files: self.followed(), follow: true, ..(*self.command).clone() };
+        let (client, bar) = (self.client.clone(), progress.bar.clone());
+        std::thread::spawn(move || {
+            let report = |followed| drop(sender.send(followed));
+            exit_on_error(follow::run_in_process(&command, &client, &bar, report));
+        });
+
+        // The follower leaves out what never grows, such as archives and documents with traces.
+        let followed = caught_up.recv().context("the files cannot be followed")?;
+        let has_followed = !followed.is_empty();
+        files.retain(|input| input.resolved.as_ref().is_none_or(|path| !followed.contains(path)));
+        let sent = send(&self.command, &self.client, &files, None, &progress.bar)?;
+        let has_readable = has_followed || sent.unreadable < self.inputs.len().max(1);
+        ensure!(has_readable, "no file could be read");
+        Ok(self.imported(&sent))
+    }
+
+    /// Reads each pipe in the background. Without files, `at_end` runs when all have ended.
+    pub(crate) fn follow_pipes(&self, at_end: impl FnOnce() + Send + 'static) {
+        let pipes = self.inputs.iter().filter(|input| !input.is_file()).cloned();
+        let readers = Vec::from_iter(pipes.map(|pipe| {
+            let command = SendCommand { follow: true, ..(*self.command).clone() };
+            let client = self.client.clone();
+            std::thread::spawn(move || {
+                exit_on_error(send(&command, &client, &[pipe], None, &ProgressBar::hidden()));
+            })
+        }));
+        if self.followed().is_empty() {
+            std::thread::spawn(move || {
+                readers.into_iter().for_each(|reader| drop(reader.join()));
+                at_end();
+            });
+        }
+    }
+
+    /// The arguments that are files or folders.
+    fn followed(&self) -> Vec<PathBuf> {
+        let is_followed =
+            |path: &&PathBuf| *path != Path::new("-") && (path.is_file() || path.is_dir());
+        self.command.files.iter().filter(is_followed).cloned().collect()
+    }
+
+    fn imported(&self, sent: &Sent) -> Imported {
+        let is_whole = !self.has_unreadable && sent.unreadable == 0 && sent.rejected == 0;
+        Imported { is_whole, has_skipped: sent.has_skipped }
+    }
+}
+
+/// The paths that an argument stands for: itself if it exists, or else those that it matches.
+fn expand(argument: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let pattern = argument.to_str().filter(|text| text.contains(['*', '?', '[']));
+    let Some(pattern) = pattern.filter(|_| !argument.exists()) else {
+        return Ok(vec![argument.to_owned()]);
+    };
+
+    // As in a shell, a wildcard does not match the dot of a hidden file.
+    let options =
+        glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
+    let matches = glob::glob_with(pattern, options).with_context(|| format!("--file {pattern}"))?;
+    let paths = matches.collect::<Result<Vec<_>, _>>()?;
+    if paths.is_empty() {
+        bail!("no file matches {pattern}");
+    }
+    Ok(paths)
+}
+
+/// Ends the command after an error in the background. It would miss records from then on.
+fn exit_on_error<T>(outcome: anyhow::Result<T>) {
+    if let Err(error) = outcome {
+        note(&format!("{error:#}"));
+        temporary_folder::remove_and_exit(FAILURE.into());
+    }
+}
+
+/// The counts of some inputs.
+#[derive(Default)]
+struct Sent {
+    unreadable: usize,
+    rejected: u64,
+    has_skipped: bool,
+}
+
+fn send(
+    command: &SendCommand,
+    client: &Client,
+    inputs: &[Input],
+    filter: Option<&BodyFilter>,
+    progress: &ProgressBar,
+) -> anyhow::Result<Sent> {
+    let mut uploader = Uploader::new(client, progress, command);
+    let mut sent = Sent::default();
+    for input in inputs {
+        progress.set_message(shown(&input.name()));
+        uploader.begin(input);
+        let mut sink = Candidates::new(&mut uploader, filter);
+        let outcome = read(command, input, progress, &mut sink);
+        sent.has_skipped |= sink.has_skipped;
+        match outcome {
+            Err(error) if error.is::<Unreadable>() => {
+                progress.suspend(|| note(&shown(&format!("{error:#}"))));
+                sent.unreadable += 1;
+            }
+            outcome => outcome?,
+        }
+    }
+
+    // The notices count records, and the skipped ones would be missing.
+    let notices = if sent.has_skipped { Vec::new() } else { uploader.notices() };
+    for text in notices.into_iter().filter(|_| !command.quiet).chain(uploader.text_notices()) {
+        progress.suspend(|| note(&shown(&text)));
+    }
+    Ok(Sent { rejected: uploader.rejected, ..sent })
+}
+
+/// Passes on the batches that may have a match.
+///
+/// The lines of a batch decide together how they are read, so only whole batches are skipped. The
+/// first record of a batch may continue the last one before it, so that batch is passed on too.
+struct Candidates<'a> {
+    sink: &'a mut dyn Sink,
+    filter: Option<&'a BodyFilter>,
+    bytes: usize,
+    /// The last batch, if it has no match.
+    held: Option<Batch>,
+    has_skipped: bool,
+}
+
+impl<'a> Candidates<'a> {
+    fn new(sink: &'a mut dyn Sink, filter: Option<&'a BodyFilter>) -> Candidates<'a> {
+        Candidates { sink, filter, bytes: 0, held: None, has_skipped: false }
+    }
+}
+
+impl Sink for Candidates<'_> {
+    fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
+        self.bytes += batch.body.len();
+
+        // The server may refuse a very long line, which the user must be told.
+        let may_skip = batch.target == Target::Lines
+            && self.bytes > UNSKIPPED_BYTES
+            && batch.body.len() < 2 * BATCH_BYTES;
+        if may_skip && self.filter.is_some_and(|filter| !filter.may_match(&batch.body)) {
+            self.held = Some(batch);
+            self.has_skipped = true;
+            return Ok(());
+        }
+        if let Some(previous) = self.held.take() {
+            self.sink.batch(previous)?;
+        }
+        self.sink.batch(batch)
+    }
+
+    fn reject(&mut self, line: u64, reason: &str) {
+        self.sink.reject(line, reason);
+    }
+
+    fn notice(&mut self, file: &str, notice: TextNotice) {
+        self.sink.notice(file, notice);
+    }
+}
+
+/// A progress bar that appears after a delay, and is cleared when this is dropped.
+struct DelayedProgress {
+    bar: ProgressBar,
+    _running: mpsc::Sender<()>,
+}
+
+impl DelayedProgress {
+    fn start(command: &SendCommand, inputs: &[Input]) -> DelayedProgress {
+        let bar = progress(command, inputs);
+        let (running, ended) = mpsc::channel();
+        if !bar.is_hidden() {
+            bar.set_draw_target(ProgressDrawTarget::hidden());
+            let shown = bar.clone();
+            std::thread::spawn(move || {
+                if ended.recv_timeout(PROGRESS_DELAY) == Err(mpsc::RecvTimeoutError::Timeout) {
+                    shown.set_draw_target(ProgressDrawTarget::stderr());
+                    shown.tick();
+                }
+            });
+        }
+        DelayedProgress { bar, _running: running }
+    }
+}
+
+impl Drop for DelayedProgress {
+    fn drop(&mut self) {
+        self.bar.finish_and_clear();
+    }
+}

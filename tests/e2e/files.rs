@@ -1,0 +1,328 @@
+//! Tests `--file`: a command answers as a server to which the files were sent, and leaves nothing.
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use needle_test_support::text_lines::Form;
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::harness::{
+    Process, Server, finish, needle, poll, repository, request, request_with, run, stdout_of,
+};
+
+/// A failed request of the sample shop.
+const FAILED: &str = "3414c2dce9f8f71f";
+const WHOLE_DAY: [&str; 4] = ["--since", "2026-12-01T00:00Z", "--until", "2026-12-02T00:00Z"];
+
+fn samples() -> String {
+    repository().join("docs/samples/logs").display().to_string()
+}
+
+/// A user's machine: a folder to work in, one for temporary files, and a configured server.
+struct Machine {
+    work: tempfile::TempDir,
+    temporary: tempfile::TempDir,
+    server: TcpListener,
+}
+
+impl Machine {
+    fn new() -> Machine {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        server.set_nonblocking(true).unwrap();
+        let [work, temporary] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        Machine { work, temporary, server }
+    }
+
+    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) -> PathBuf {
+        let path = self.work.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, bytes).unwrap();
+        path
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = needle(arguments);
+        command.current_dir(self.work.path()).env("TMPDIR", self.temporary.path());
+        command.env("NEEDLE_URL", format!("http://{}", self.server.local_addr().unwrap()));
+        command
+    }
+
+    fn run(&self, arguments: &[&str]) -> Output {
+        let output = run(&mut self.command(arguments));
+        self.assert_untouched();
+        output
+    }
+
+    fn piped(&self, arguments: &[&str], input: Vec<u8>) -> Output {
+        let mut command = self.command(arguments);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut stdin = child.stdin.take().unwrap();
+        std::thread::spawn(move || stdin.write_all(&input));
+        let output = finish(&mut child, "the end of the pipe");
+        self.assert_untouched();
+        output
+    }
+
+    fn temporary_folders(&self) -> Vec<PathBuf> {
+        fs::read_dir(self.temporary.path()).unwrap().map(|entry| entry.unwrap().path()).collect()
+    }
+
+    #[track_caller]
+    fn assert_untouched(&self) {
+        assert_eq!(self.temporary_folders(), [] as [PathBuf; 0]);
+        assert!(self.server.accept().is_err(), "the configured server was contacted");
+    }
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn lines(form: Form, numbers: std::ops::Range<u64>) -> String {
+    numbers.map(|number| form.line(1, number) + "\n").collect()
+}
+
+fn append(path: &Path, text: &str) {
+    File::options().append(true).open(path).unwrap().write_all(text.as_bytes()).unwrap();
+}
+
+fn gzip(text: &str) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(text.as_bytes()).unwrap();
+    encoder.finish().unwrap()
+}
+
+/// Asserts that a command prints the same for files as for a server that has them.
+#[track_caller]
+fn assert_same(machine: &Machine, server: &Server, arguments: &[&str], files: &[&str]) -> String {
+    let expected = server.cli(arguments);
+    let found = machine.run(&[arguments, files].concat());
+    assert_eq!(text(&found.stdout), text(&expected.stdout), "{arguments:?}\n{found:?}");
+    assert_eq!(found.status.code(), expected.status.code(), "{arguments:?}\n{found:?}");
+    text(&found.stdout)
+}
+
+#[test]
+fn each_command_answers_as_a_server_to_which_the_files_were_sent() {
+    let machine = Machine::new();
+    let server = Server::start();
+    stdout_of(&server.cli(&["send", &samples()]));
+    let files = ["--file", &samples()];
+    machine.write("rules.toml", "[[rule]]\nname = 'r'\nquery = 'level:error | count() by service'");
+    let rules = machine.work.path().join("rules.toml").display().to_string();
+
+    for (arguments, expected) in [
+        (&["grep", "--level", "error"][..], "pool exhausted"),
+        (&["grep", "exhausted", "-R", "-m", "2"], "order received"),
+        (&["grep", "exhausted", "-C", "1", "-m", "2"], "reserving"),
+        (&["grep", "status:502 | count() by service"], "nginx"),
+        (&["grep", "-c", "absent"], "0"),
+        (&["errors"], "44 errors"),
+        (&["why"], "root cause stock"),
+        (&["services"], "orders"),
+        (&["services", "--graph"], "orders"),
+        (&["patterns"], "order placed"),
+        (&["fields", "service"], "stock"),
+        (&["compare", "level:error"], "service"),
+        (&["export", "-o", "csv", "--fields", "time,service,body"], "reserved item"),
+        (&["alerts", "test", &rules, "-o", "csv", "--fields", "rule,fired,labels"], "stock"),
+    ] {
+        let printed = assert_same(&machine, &server, &[arguments, &WHOLE_DAY].concat(), &files);
+        assert!(printed.contains(expected), "{arguments:?}: {printed}");
+    }
+    let tree = assert_same(&machine, &server, &["trace", FAILED], &files);
+    assert!(tree.contains("  └ stock"), "{tree}");
+    let counts = ["sql", "SELECT service, count(*) FROM logs GROUP BY 1 ORDER BY 1"];
+    assert!(assert_same(&machine, &server, &counts, &files).contains("nginx"));
+}
+
+#[test]
+fn without_a_time_range_all_records_count() {
+    let machine = Machine::new();
+    let printed = |arguments: &[&str]| {
+        let output = machine.run(&[arguments, &["--file", &samples()]].concat());
+        assert!(!text(&output.stderr).contains("last hour"), "{output:?}");
+        stdout_of(&output)
+    };
+    assert_eq!(printed(&["grep", "-c", "exhausted"]), "44\n");
+    assert!(printed(&["errors"]).starts_with("stock  44 errors"));
+    assert!(printed(&["errors", "--until", "2026-12-02"]).starts_with("stock  44 errors"));
+    for range in [&[][..], &["--since", "2026-12-01T10:10Z"]] {
+        let causes = printed(&[&["why", "-o", "csv", "--fields", "service,kind"], range].concat());
+        assert_eq!(causes, "service,kind\nstock,errors\n");
+    }
+}
+
+#[test]
+fn patterns_pipes_and_the_options_of_send_apply() {
+    let machine = Machine::new();
+    machine.write("worker.log.1.gz", gzip("2026-07-01 06:05:00 INFO second\n"));
+    machine.write("worker.log.2.gz", gzip("2026-07-01 06:01:00 INFO first\n"));
+    let piped = b"2026-07-01 06:03:00 INFO between\n".to_vec();
+    let arguments = ["export", "-q", "-o", "csv", "--fields", "time,service,message"];
+    let files = ["--file", "worker.log.*.gz", "--file", "-", "--timezone", "Europe/Berlin"];
+    insta::assert_snapshot!(stdout_of(&machine.piped(&[&arguments[..], &files].concat(), piped)), @r"
+    time,service,message
+    2026-07-01T04:01:00Z,worker,first
+    2026-07-01T04:03:00Z,unknown_service,between
+    2026-07-01T04:05:00Z,worker,second
+    ");
+
+    let named = ["grep", "-c", "service:w", "--file", "worker.log.1.gz", "--file-service", "w"];
+    assert_eq!(stdout_of(&machine.run(&named)), "1\n");
+}
+
+#[test]
+fn what_cannot_be_read_is_named() {
+    let machine = Machine::new();
+    machine.write("logs/app.log", "2026-07-01T06:05:00Z INFO started\n");
+    machine.write("logs/core", b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0");
+    for (arguments, code, message) in [
+        (&["--file", "logs"][..], 2, "logs/core: is "),
+        (&["--file", "logs", "--allow-partial"], 0, "logs/core: is "),
+        (&["--file", "logs/core"], 2, "no file could be read"),
+        (&["--file", "none.log"], 2, "none.log cannot be read"),
+        (&["--file", "none*.log"], 2, "no file matches none*.log"),
+        (&["logs/app.log", "--file", "logs/app.log"], 1, "write --file logs/app.log"),
+    ] {
+        let output = machine.run(&[&["grep", "started"], arguments].concat());
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        assert!(text(&output.stderr).contains(message), "{output:?}");
+    }
+
+    let mut command = machine.command(&["errors", "--file", "logs/app.log"]);
+    let output = run(command.env("TMPDIR", machine.work.path().join("none")));
+    assert!(text(&output.stderr).contains("TMPDIR names another folder"), "{output:?}");
+}
+
+#[test]
+fn a_search_that_skips_lines_finds_what_a_server_finds() {
+    let machine = Machine::new();
+    let line = |text: &str| format!("{{\"time\":\"2026-06-01T12:10:00Z\",{text}}}\n");
+    let parts = [
+        lines(Form::WideJson, 0..10_000),
+        line(r#""msg":"a ze\u0062ra","request_id":"4BF92F35-77B3-4DA6-A3CE-929D0E0E4736""#),
+        lines(Form::WideJson, 10_000..15_000),
+        line(r#""msg":"one ZEBRA more""#),
+    ];
+    let path = machine.write("app.log", parts.concat());
+    let server = Server::start();
+    stdout_of(&server.cli(&["send", path.to_str().unwrap()]));
+
+    for (query, matches) in [("zebra", 2), ("4bf92f3577b34da6a3ce929d0e0e4736", 1), ("okapi", 0)] {
+        let arguments = ["grep", query, "--since", "2026-01-01"];
+        let printed = assert_same(&machine, &server, &arguments, &["--file", "app.log"]);
+        assert_eq!(printed.lines().count(), matches, "{printed}");
+    }
+}
+
+#[test]
+fn a_tail_follows_a_file_through_a_rotation() {
+    let machine = Machine::new();
+    let line = |number: u32| format!("2026-07-01T06:00:0{number}Z INFO line {number}\n");
+    machine.write("logs/app.log.1.gz", gzip(&(line(0) + &line(1))));
+    let path = machine.write("logs/app.log", line(2) + &line(3));
+    let arguments = ["tail", "-n", "3", "--fields", "message", "--file", "logs"];
+    let mut tail = Process::spawn(&mut machine.command(&arguments));
+    let wait_for = |last: u32| {
+        let expected = String::from_iter((1..=last).map(|number| format!("line {number}\n")));
+        poll(&expected, || (tail.stdout() == expected).then_some(()));
+    };
+
+    wait_for(3);
+    append(&path, &line(4));
+    wait_for(4);
+    fs::rename(&path, path.with_extension("log.1")).unwrap();
+    fs::write(&path, line(5)).unwrap();
+    wait_for(5);
+
+    tail.signal(Signal::INT);
+    assert_eq!(tail.wait(), Some(130));
+    machine.assert_untouched();
+}
+
+#[test]
+fn a_tail_prints_each_line_of_a_pipe_and_ends_with_it() {
+    let machine = Machine::new();
+    let input = lines(Form::Json, 0..15_000);
+    let output = machine.piped(&["tail", "-o", "line", "--file", "-"], input.clone().into());
+    assert!(stdout_of(&output) == input, "{}", text(&output.stderr));
+    let output = machine.piped(&["tail", "zebra", "--file", "-"], lines(Form::Json, 0..9).into());
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+}
+
+/// Starts `needle open`, and returns it with the link that it prints.
+fn open(machine: &Machine, file: &str) -> (Process, String) {
+    let open = Process::spawn(&mut machine.command(&["open", "--file", file]));
+    let link = poll("the link", || open.stdout().strip_suffix('\n').map(str::to_owned));
+    (open, link)
+}
+
+#[test]
+fn only_the_link_of_open_leads_to_the_records() {
+    let machine = Machine::new();
+    let path = machine.write("app.log", lines(Form::Json, 0..5));
+    let (mut open, link) = open(&machine, "app.log");
+    let (base, _) = link.split_once("/enter").unwrap();
+    let count = format!("{base}/api/v1/count");
+    for address in [&count, &format!("{base}/metrics"), &link.replace("token=", "token=0")] {
+        assert_eq!(request("GET", address).status, 401, "{address}");
+    }
+    let [folder] = &machine.temporary_folders()[..] else { panic!("not one folder") };
+    assert_eq!(folder.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+
+    let settings = ureq::Agent::config_builder().max_redirects(0).proxy(None).build();
+    let entered = settings.new_agent().get(&link).call().unwrap();
+    let header = |name: &str| entered.headers()[name].to_str().unwrap();
+    assert!(format!("{base}/?from=all").ends_with(header("location")), "{entered:?}");
+    let cookie = [("cookie", header("set-cookie").split(';').next().unwrap())];
+    let counted = || -> Value { request_with("GET", &count, &cookie).expect(200)["count"].clone() };
+    assert_eq!(counted(), 5);
+    append(&path, &lines(Form::Json, 5..8));
+    poll("the new lines", || (counted() == 8).then_some(()));
+
+    open.signal(Signal::INT);
+    assert_eq!(open.wait(), Some(0));
+    machine.assert_untouched();
+
+    // A server takes no token in an address.
+    let server = Server::start();
+    assert!(request("GET", &format!("{}/enter?token=x", server.url())).status != 303);
+}
+
+#[test]
+fn a_signal_or_the_next_run_removes_the_records() {
+    let machine = Machine::new();
+    machine.write("app.log", lines(Form::Json, 0..5));
+    for (signal, code) in [(Signal::TERM, 143), (Signal::HUP, 129)] {
+        let (mut open, _) = open(&machine, "app.log");
+        open.signal(signal);
+        assert_eq!(open.wait(), Some(code));
+        machine.assert_untouched();
+    }
+
+    let (mut killed, _) = open(&machine, "app.log");
+    let left = machine.temporary_folders();
+    let (_running, _) = open(&machine, "app.log");
+    killed.kill();
+    assert_eq!(machine.temporary_folders().len(), 2);
+    stdout_of(&run(&mut machine.command(&["grep", "--file", "app.log"])));
+    let remaining = machine.temporary_folders();
+    assert!(remaining.len() == 1 && remaining != left, "{remaining:?}");
+}
+
+#[test]
+fn a_silent_pipe_ends_at_the_timeout() {
+    let machine = Machine::new();
+    let mut command = machine.command(&["why", "--file", "-", "--timeout", "300ms"]);
+    let mut child = command.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let _silent = child.stdin.take();
+    assert_eq!(finish(&mut child, "the timeout").status.code(), Some(3));
+    machine.assert_untouched();
+}
