@@ -62,7 +62,13 @@ pub(crate) fn on_ctrl_c(handle: impl Fn() + Send + 'static) -> io::Result<()> {
 /// Removes the temporary folder at a signal that would end the process, and exits with the code
 /// that a shell reports for it. It needs a runtime.
 pub(crate) fn remove_folder_at_signal() -> io::Result<()> {
+    // With a handler, a write beyond `ulimit -f` fails and does not end the process (setrlimit(2)).
+    drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
+
     for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()] {
+        if kind == SignalKind::hangup() && is_ignored(kind) {
+            continue;
+        }
         let mut signals = signal(kind)?;
         tokio::spawn(async move {
             while signals.recv().await.is_some() {
@@ -73,6 +79,14 @@ pub(crate) fn remove_folder_at_signal() -> io::Result<()> {
         });
     }
     Ok(())
+}
+
+/// Whether a signal is ignored, as SIGHUP is under `nohup`. Only Linux tells (proc_pid_status(5)).
+fn is_ignored(kind: SignalKind) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
 }
 
 /// Returns a flag that SIGTERM sets. The process exits with 0 at the latest so long afterwards.

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-const PREFIX: &str = "needle-files-";
+/// The folder is hidden, so `--file` does not read it with the folder around it.
+const PREFIX: &str = ".needle-files-";
 /// A flush may create a file while the folder is removed.
 const REMOVAL_ATTEMPTS_MAX: usize = 100;
 

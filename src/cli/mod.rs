@@ -160,7 +160,7 @@ pub fn main() -> ExitCode {
         return crate::exit::code(help::manual::print(page));
     }
     let _folder = crate::temporary_folder::RemovalGuard;
-    crate::exit::code(run().map(files::exit_status))
+    crate::exit::code(run().map(files::finish))
 }
 
 fn run() -> anyhow::Result<crate::exit::ExitStatus> {

@@ -180,7 +180,11 @@ async fn enter(State(guard): State<AuthLayer>, request: Parts) -> Result<Respons
     let location = HeaderValue::from_str(&format!("{base}/{}", page.trim_start_matches('/')))
         .map_err(|_| bad_request("the link is damaged: copy it again".to_owned()))?;
 
-    let caller = guard.authenticate(request.extensions.get::<Peer>().copied(), &token).await?;
+    let caller = guard.authenticate(request.extensions.get::<Peer>().copied(), &token).await;
+    let Ok(caller) = caller else {
+        let text = "This link is not valid. Use the one that `needle open` has printed.\n";
+        return Ok((StatusCode::UNAUTHORIZED, text).into_response());
+    };
     let holder = Holder::Token(caller.token.clone().unwrap_or_default());
     let session = start(&guard, &request, holder, &caller).await?;
     Ok((StatusCode::SEE_OTHER, [(LOCATION, location)], session).into_response())

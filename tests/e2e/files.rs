@@ -160,6 +160,27 @@ fn without_a_time_range_all_records_count() {
 }
 
 #[test]
+fn a_line_without_a_time_makes_no_silence() {
+    let machine = Machine::new();
+    machine.write("README.txt", "ERROR reports are in logs/\n");
+    let files = ["--file", &samples(), "--file", "README.txt"];
+    let why = ["why", "-o", "csv", "--fields", "service,kind"];
+    assert_eq!(
+        stdout_of(&machine.run(&[&why[..], &files].concat())),
+        "service,kind\nstock,errors\n"
+    );
+    assert!(stdout_of(&machine.run(&[&["errors"][..], &files].concat())).contains("README"));
+}
+
+#[test]
+fn an_assistant_gets_all_records_and_no_link() {
+    let machine = Machine::new();
+    let call = r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"why"}}"#;
+    let answer = stdout_of(&machine.piped(&["mcp", "--file", &samples()], call.into()));
+    assert!(answer.contains("pool exhausted") && !answer.contains("link:"), "{answer}");
+}
+
+#[test]
 fn patterns_pipes_and_the_options_of_send_apply() {
     let machine = Machine::new();
     machine.write("worker.log.1.gz", gzip("2026-07-01 06:05:00 INFO second\n"));
@@ -169,9 +190,9 @@ fn patterns_pipes_and_the_options_of_send_apply() {
     let files = ["--file", "worker.log.*.gz", "--file", "-", "--timezone", "Europe/Berlin"];
     insta::assert_snapshot!(stdout_of(&machine.piped(&[&arguments[..], &files].concat(), piped)), @r"
     time,service,message
-    2026-07-01T04:01:00Z,worker,first
-    2026-07-01T04:03:00Z,unknown_service,between
-    2026-07-01T04:05:00Z,worker,second
+    2026-07-01T04:01:00.000000000Z,worker,first
+    2026-07-01T04:03:00.000000000Z,unknown_service,between
+    2026-07-01T04:05:00.000000000Z,worker,second
     ");
 
     let named = ["grep", "-c", "service:w", "--file", "worker.log.1.gz", "--file-service", "w"];
@@ -183,8 +204,12 @@ fn what_cannot_be_read_is_named() {
     let machine = Machine::new();
     machine.write("logs/app.log", "2026-07-01T06:05:00Z INFO started\n");
     machine.write("logs/core", b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0");
+    let whole = gzip(&"2026-07-01T06:05:00Z INFO started\n".repeat(50_000));
+    machine.write("cut.gz", &whole[..whole.len() / 2]);
     for (arguments, code, message) in [
-        (&["--file", "logs"][..], 2, "logs/core: is "),
+        (&["--file", "cut.gz", "--allow-partial"][..], 0, "cut.gz: "),
+        (&["--file", "logs/app.log", "--since", "5m"], 1, "from 2026-07-01T06:05:00Z to"),
+        (&["--file", "logs"], 2, "logs/core: is "),
         (&["--file", "logs", "--allow-partial"], 0, "logs/core: is "),
         (&["--file", "logs/core"], 2, "no file could be read"),
         (&["--file", "none.log"], 2, "none.log cannot be read"),
@@ -245,6 +270,27 @@ fn a_tail_follows_a_file_through_a_rotation() {
     tail.signal(Signal::INT);
     assert_eq!(tail.wait(), Some(130));
     machine.assert_untouched();
+}
+
+#[test]
+fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
+    let machine = Machine::new();
+    let span = serde_json::json!([{"traceId": FAILED, "id": FAILED, "name": "pay",
+        "timestamp": 1_782_885_600_000_000_u64, "duration": 9, "localEndpoint": {"serviceName": "a"}}]);
+    machine.write("logs/trace.json", serde_json::to_string_pretty(&span).unwrap());
+    machine.write("logs/app.log", r#"{"time":"2026-07-01T06:00:01Z","msg":"paid"}"#);
+    let output = machine.write("logs/out.txt", "2026-07-01T06:00:02Z INFO earlier\n");
+    let mut command =
+        machine.command(&["tail", "-n", "5", "--fields", "service", "--file", "logs"]);
+    command.stdout(File::options().append(true).open(&output).unwrap()).stderr(Stdio::piped());
+    let mut tail = command.spawn().unwrap();
+
+    let printed = poll("two records", || {
+        Some(fs::read_to_string(&output).unwrap()).filter(|text| text.lines().count() > 2)
+    });
+    tail.kill().unwrap();
+    assert!(printed.ends_with("earlier\na\napp\n"), "{printed}");
+    assert_eq!(text(&finish(&mut tail, "the tail").stderr), "");
 }
 
 #[test]

@@ -348,7 +348,7 @@ fn pages_belong_to_one_stitching_until_records_are_deleted() {
 #[test]
 fn each_of_many_backends_stands_below_the_service_that_calls_it() {
     let server = Server::start();
-    let id = |request: u64| format!("request-{request:06}");
+    let id = |request: u64| format!("4bf92f3577b34da6a3ce929d0e{request:06}");
     let backend = |request: u64| format!("backend-{}", request % 7);
     let lines = (0..200).flat_map(|request| {
         let time_ms = |ms: u64| 1_796_119_200_000 + 100 * request + ms;

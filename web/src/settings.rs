@@ -18,6 +18,10 @@ pub struct WebSettings {
     pub query_timeout_ms: u64,
     /// Largest timeout of queries in milliseconds. Longer ones are reduced to it.
     pub query_timeout_max_ms: u64,
+    /// Whether the server has only the files of a command. The tools for assistants then read all
+    /// time by default, and link to no page.
+    #[serde(skip)]
+    pub is_of_files: bool,
 }
 
 impl Default for WebSettings {
@@ -29,6 +33,7 @@ impl Default for WebSettings {
             tail_heartbeat_ms: 15_000,
             query_timeout_ms: 30_000,
             query_timeout_max_ms: 300_000,
+            is_of_files: false,
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Tells from the bytes of a body that none of its records matches a query.
 //!
-//! No step of the reader adds a word, so each word of a record stands in the body. It may be hidden
-//! by an escape, a colour code or a variant of a letter, or be cut in two by a container runtime.
-//! The filter looks behind the first three, and lets each body with a cut line pass.
+//! The reader adds only the unit of a duration, so each other word of a record stands in the body.
+//! It may be hidden by an escape, a colour code or a variant of a letter, or be cut in two by a
+//! container runtime. The filter looks behind the first three, and passes a body with a cut line.
 
 use std::sync::LazyLock;
 
@@ -114,8 +114,16 @@ fn longest_run(texts: impl IntoIterator<Item = impl AsRef<str>>) -> Option<Vec<S
     let texts = Vec::from_iter(texts);
     let texts = texts.iter().map(AsRef::as_ref).filter(|text| text.is_ascii());
     let runs = texts.flat_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric()));
+    let runs = runs.map(without_unit);
     let longest = runs.max_by_key(|run| run.len()).filter(|run| run.len() >= TEXT_BYTES_MIN)?;
     Some(vec![longest.to_owned()])
+}
+
+/// The number of a duration, or else the text. A message may say `10ms` where its line has `10`.
+fn without_unit(text: &str) -> &str {
+    let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    let is_unit = ["ns", "us", "ms", "s"].iter().any(|known| known.starts_with(unit));
+    if is_unit { &text[..text.len() - unit.len()] } else { text }
 }
 
 /// A part of each way in which a line may write the ids of a test.

@@ -15,6 +15,7 @@ use serde_json::value::RawValue;
 use super::alert;
 use crate::cli::arguments::{QuestionArguments, TimeRange};
 use crate::cli::client::Client;
+use crate::cli::files;
 use crate::cli::output::plural;
 use crate::cli::output::rows;
 use crate::exit::ExitStatus;
@@ -59,7 +60,7 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
         return Ok(ExitStatus::Found);
     }
     let client = Client::new(server)?;
-    let range = crate::cli::files::closed_range(time, &now, RANGE_DEFAULT)?;
+    let range = files::closed_range_of_activity(time, &now, RANGE_DEFAULT)?;
     let mut all = Page::default();
     for rule in &rules {
         let whole = preview(&client, rule, range, output.quiet);
@@ -79,7 +80,7 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
     alerts.sort_by_key(|(_, alert)| alert.fired);
     rows::print(output, &alerts, |alerts, _| alert::table(alerts, &now))?;
     output.notes(&all.notes);
-    if time.is_empty() {
+    if time.is_empty() && files::named().is_none() {
         output.note("looked at the last day (--since changes that)");
     }
     if all.partial && !allow_partial {

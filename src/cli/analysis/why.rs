@@ -48,7 +48,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     let now = output.now();
     let query = command.selection.query(&command.query, Some(server), output.quiet)?;
     let client = Client::new(server)?;
-    let mut parameters = files::closed_range(time, &now, RANGE_DEFAULT)?.parameters();
+    let mut parameters = files::closed_range_of_activity(time, &now, RANGE_DEFAULT)?.parameters();
     parameters.push(("q", query));
     for (name, flag, text) in [
         ("baseline_start", "--baseline-since", &command.baseline_since),

@@ -7,11 +7,12 @@
 mod server;
 mod typed;
 
+use std::ops::Range;
 use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use jiff::Zoned;
+use jiff::{SignedDuration, Timestamp, Zoned};
 use needle_ingest::BodyFilter;
 use needle_query::Query;
 use needle_storage::predicate::Predicate;
@@ -20,6 +21,7 @@ use super::arguments::{FileArguments, TimeArguments, TimeRange};
 use super::client::{self, Client};
 use super::send::{Import, Imported};
 use crate::exit::{ExitStatus, TimedOut};
+use crate::terminal::note;
 pub(crate) use server::{Purpose, TemporaryServer};
 pub(super) use typed::{TypedFlags, names_file, note_files_among_words};
 
@@ -44,6 +46,8 @@ struct Loaded {
     server: TemporaryServer,
     import: Import,
     imported: Imported,
+    /// When they were read.
+    period: Range<Timestamp>,
 }
 
 /// Makes all clients of this process read the files.
@@ -64,27 +68,59 @@ pub(crate) fn named() -> Option<&'static Files> {
 pub(crate) fn closed_range(
     time: &TimeArguments,
     now: &Zoned,
-    default: jiff::SignedDuration,
+    default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
-    let given = time.range(now)?;
-    let Some(all) = named().and_then(|files| files.loaded()?.server.time_range()) else {
-        return time.range_or_last(default, now);
-    };
+    match named().and_then(|files| files.loaded()?.server.time_range()) {
+        Some(all) => Ok(filled(time.range(now)?, all)),
+        None => time.range_or_last(default, now),
+    }
+}
 
-    // After the end of a file, its services have not gone silent.
-    let shortest = jiff::SignedDuration::from_nanos(1);
+/// The same for a command that looks for changes over time. Records without a time stand at the
+/// time of the import. Until then, the services of an old file would seem to be silent.
+pub(crate) fn closed_range_of_activity(
+    time: &TimeArguments,
+    now: &Zoned,
+    default: SignedDuration,
+) -> anyhow::Result<TimeRange> {
+    let with_own_times = || {
+        let Loaded { server, imported, period, .. } = named()?.loaded()?;
+        let all = server.time_range()?;
+        let ends_in_import = imported.has_records_without_time && period.contains(&all.end?);
+        let end = server.end_before(period.start).filter(|_| ends_in_import)?;
+        Some(TimeRange { end: Some(end), ..all })
+    };
+    match with_own_times() {
+        Some(all) => Ok(filled(time.range(now)?, all)),
+        None => closed_range(time, now, default),
+    }
+}
+
+/// A range with the ends of `all` where it has none. It is never empty.
+fn filled(given: TimeRange, all: TimeRange) -> TimeRange {
+    let shortest = SignedDuration::from_nanos(1);
     let before_end = given.end.and_then(|end| end.checked_sub(shortest).ok());
     let after_start = given.start.and_then(|start| start.checked_add(shortest).ok());
     let start = given.start.or(all.start.into_iter().chain(before_end).min());
-    let end = given.end.or(all.end.max(after_start));
-    Ok(TimeRange { start, end })
+    TimeRange { start, end: given.end.or(all.end.max(after_start)) }
 }
 
-/// The exit status of a command. Its answer is partial if some lines could not be read.
-pub(super) fn exit_status(status: ExitStatus) -> ExitStatus {
-    let is_partial = named().is_some_and(|files| {
-        files.loaded().is_some_and(|it| !it.imported.is_whole) && !files.flags.allow_partial
-    });
+/// Ends a command. Its answer is partial if some lines could not be read.
+pub(super) fn finish(status: ExitStatus) -> ExitStatus {
+    let Some((files, loaded)) = named().and_then(|it| Some((it, it.loaded()?))) else {
+        return status;
+    };
+
+    // A time such as `15m` counts from now, and files are often older.
+    let explains = status == ExitStatus::Nothing && files.flags.has_times && !files.flags.is_quiet;
+    if let Some(TimeRange { start: Some(start), end: Some(end) }) = loaded.server.time_range()
+        && explains
+        && !loaded.imported.has_skipped
+    {
+        note(&format!("the files have records from {start:.0} to {end:.0}"));
+    }
+
+    let is_partial = !loaded.imported.is_whole && !files.flags.allow_partial;
     if is_partial && status != ExitStatus::TimedOut { ExitStatus::Partial } else { status }
 }
 
@@ -160,18 +196,19 @@ impl Files {
     fn load_within(&'static self, timeout: Option<Duration>) -> anyhow::Result<Loaded> {
         let Some(timeout) = timeout else { return self.load() };
         let (sender, loaded) = mpsc::channel();
-        std::thread::spawn(move || sender.send(self.load()));
+        std::thread::spawn(move || drop(sender.send(self.load())));
         loaded.recv_timeout(timeout).unwrap_or(Err(TimedOut.into()))
     }
 
     fn load(&self) -> anyhow::Result<Loaded> {
         let server = TemporaryServer::start(self.purpose)?;
+        let begun = Timestamp::now();
         let zone = self.flags.zone.clone();
         let import = Import::new(server.client(None), &self.arguments, zone, self.flags.is_quiet)?;
         let imported = match self.purpose {
             Purpose::Ask => import.read(self.wanted.get().and_then(BodyFilter::of).as_ref())?,
             Purpose::Follow | Purpose::Browse => import.follow_files()?,
         };
-        Ok(Loaded { server, import, imported })
+        Ok(Loaded { server, import, imported, period: begun..Timestamp::now() })
     }
 }

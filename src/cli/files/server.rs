@@ -16,8 +16,9 @@ use axum::middleware::{self, Next};
 use axum::response::Response;
 use jiff::Timestamp;
 use needle_ingest::Ingest;
-use needle_storage::Store;
 use needle_storage::model::{Tenant, UnixNanos};
+use needle_storage::predicate::Predicate;
+use needle_storage::{Search, Store};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -108,8 +109,22 @@ impl TemporaryServer {
     /// The times of all records; none if there are no records.
     pub(super) fn time_range(&self) -> Option<TimeRange> {
         let (first, last) = self.writes.store.snapshot(&Tenant::default()).time_bounds()?;
-        let time = |nanos: UnixNanos| Timestamp::from_nanosecond(nanos.0.into()).ok();
-        Some(TimeRange { start: time(first), end: time(last.saturating_add_signed(1)) })
+        Some(TimeRange { start: timestamp(first), end: timestamp(last.saturating_add_signed(1)) })
+    }
+
+    /// The end of the records before a time; none if there are none.
+    pub(super) fn end_before(&self, time: Timestamp) -> Option<Timestamp> {
+        let end = Some(UnixNanos(time.as_nanosecond().try_into().ok()?));
+        let newest = Search {
+            predicate: Predicate::All,
+            start: None,
+            end,
+            ascending: false,
+            after: None,
+            limit: 1,
+        };
+        let found = self.writes.store.snapshot(&Tenant::default()).search(&newest, &|| false);
+        timestamp(found.ok()?.records.first()?.common().time.saturating_add_signed(1))
     }
 
     /// The id that the next record gets.
@@ -134,6 +149,10 @@ impl TemporaryServer {
     }
 }
 
+fn timestamp(time: UnixNanos) -> Option<Timestamp> {
+    Timestamp::from_nanosecond(time.0.into()).ok()
+}
+
 /// The default settings, with less memory. Neither a file nor a variable changes them.
 fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
     let flags = ServeFlags { data: Some(folder.to_owned()), ..ServeFlags::default() };
@@ -152,6 +171,7 @@ fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
 
     // Nobody else waits for this server, and the user can press Ctrl-C.
     let web = &mut settings.web;
+    web.is_of_files = true;
     web.query_timeout_max_ms = 3_600_000;
     web.query_timeout_ms = web.query_timeout_max_ms;
 

@@ -13,6 +13,8 @@ use crate::terminal::{note, visible};
 pub(crate) struct TypedFlags {
     /// That of `--timezone`. Its default is only for printed times: `needle send` assumes UTC.
     pub(super) zone: Option<String>,
+    /// Whether the command reads only some time.
+    pub(super) has_times: bool,
     pub(super) is_quiet: bool,
     pub(super) allow_partial: bool,
 }
@@ -20,9 +22,12 @@ pub(crate) struct TypedFlags {
 impl TypedFlags {
     pub(crate) fn of(command: &ArgMatches) -> anyhow::Result<TypedFlags> {
         let zone = typed(command, "timezone").first().map(|zone| zone_name(zone)).transpose()?;
+        let has_times =
+            command.ids().any(|id| ["since", "until", "at", "window"].contains(&id.as_str()));
         let is_quiet = !typed(command, "quiet").is_empty();
         Ok(TypedFlags {
             zone,
+            has_times,
             is_quiet,
             allow_partial: !typed(command, "allow_partial").is_empty(),
         })

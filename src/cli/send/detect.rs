@@ -192,9 +192,9 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
         (b"PK\x03\x04", "a zip archive", "unzip -p FILE | needle send -"),
         // systemd, "Journal File Format".
         (b"LPKSHHRH", "a journal of systemd", "journalctl --file FILE -o json | needle send -"),
-        (b"PAR1", "Parquet", "send the log or the OTLP that it was made of"),
-        (b"SQLite format 3", "a SQLite database", "send a log file"),
-        (b"\x7fELF", "a program", "send a log file"),
+        (b"PAR1", "Parquet", "name the log or the OTLP that it was made of"),
+        (b"SQLite format 3", "a SQLite database", "name a log file"),
+        (b"\x7fELF", "a program", "name a log file"),
     ];
     let known = KINDS
         .into_iter()
@@ -202,7 +202,7 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
         .map(|(_, name, way)| (name, way));
     let is_tar = head.get(257..262) == Some(b"ustar");
     let known =
-        known.or_else(|| is_tar.then_some(("a tar archive", "unpack it and send the folder")));
+        known.or_else(|| is_tar.then_some(("a tar archive", "unpack it and name the folder")));
     known.or_else(|| {
         // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
         // as in wtmp and lastlog, have a run behind each field.

@@ -91,6 +91,7 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
 /// `caught_up` gets the followed files once they are read to their present end.
 pub(super) fn run_in_process(
     command: &SendCommand,
+    ignored: Vec<PathBuf>,
     client: &Client,
     progress: &ProgressBar,
     caught_up: impl FnOnce(HashSet<PathBuf>),
@@ -105,7 +106,7 @@ pub(super) fn run_in_process(
         Ok(())
     };
     let now = Timestamp::now();
-    let tracker = Tracker::new(command, State::default(), Vec::new(), open_files_max(), now);
+    let tracker = Tracker::new(command, State::default(), ignored, open_files_max(), now);
     let mut follower = Follower { tracker, journal: None, outbox: Outbox::default() };
     follower.search(now);
 

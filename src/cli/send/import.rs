@@ -1,17 +1,20 @@
 //! Sends the files of `--file` to the server of this process, as `needle send` would.
 
+use std::fs::{File, Metadata};
 use std::io::IsTerminal as _;
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use needle_ingest::{BodyFilter, TextNotice};
 
-use super::input::{self, Input, Listing, Unreadable};
+use super::input::{self, Input, Unreadable};
 use super::upload::Uploader;
-use super::{BATCH_BYTES, Batch, SendCommand, Sink, Target, follow, progress, read};
+use super::{BATCH_BYTES, Batch, SendCommand, Sink, Target, follow, patterns, progress, read};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
 use crate::cli::output::shown;
@@ -29,6 +32,8 @@ pub(crate) struct Import {
     command: Arc<SendCommand>,
     client: Client,
     inputs: Vec<Input>,
+    /// The file among the listed ones that is stdout, if there is one.
+    outputs: Vec<PathBuf>,
     has_unreadable: bool,
 }
 
@@ -38,6 +43,7 @@ pub(crate) struct Imported {
     pub(crate) is_whole: bool,
     /// Whether lines were left out that the query cannot match.
     pub(crate) has_skipped: bool,
+    pub(crate) has_records_without_time: bool,
 }
 
 impl Import {
@@ -49,10 +55,17 @@ impl Import {
         is_quiet: bool,
     ) -> anyhow::Result<Import> {
         let mut files = Vec::new();
-        for pattern in &arguments.files {
-            files.extend(expand(pattern)?);
+        let mut unreadable = Vec::new();
+        for argument in &arguments.files {
+            files.extend(patterns::expand(argument, &mut unreadable)?);
         }
-        let Listing { inputs, unreadable, .. } = input::find(&files)?;
+        let mut listing = input::find(&files)?;
+        unreadable.append(&mut listing.unreadable);
+
+        // A tail that read its own output would never end.
+        let (outputs, inputs): (Vec<_>, Vec<_>) = listing.inputs.into_iter().partition(is_stdout);
+        let outputs = outputs.into_iter().filter_map(|output| output.resolved).collect();
+
         for error in &unreadable {
             note(&shown(&error.to_string()));
         }
@@ -72,7 +85,7 @@ impl Import {
             ..SendCommand::default()
         };
         let has_unreadable = !unreadable.is_empty();
-        Ok(Import { command: Arc::new(command), client, inputs, has_unreadable })
+        Ok(Import { command: Arc::new(command), client, inputs, outputs, has_unreadable })
     }
 
     /// Reads all inputs to their end. With a filter, it leaves out batches without a match.
@@ -80,7 +93,7 @@ impl Import {
         ensure!(!self.inputs.is_empty(), "--file names no file: the folder has none to read");
         let progress = DelayedProgress::start(&self.command, &self.inputs);
         let sent = send(&self.command, &self.client, &self.inputs, filter, &progress.bar)?;
-        ensure!(sent.unreadable < self.inputs.len(), "no file could be read");
+        ensure!(sent.accepted > 0 || sent.unreadable < self.inputs.len(), "no file could be read");
         Ok(self.imported(&sent))
     }
 
@@ -94,10 +107,12 @@ impl Import {
         let (sender, caught_up) = mpsc::channel();
         let command =
             SendCommand { files: self.followed(), follow: true, ..(*self.command).clone() };
-        let (client, bar) = (self.client.clone(), progress.bar.clone());
+        let client = self.client.clone();
+        let bar = progress.bar.clone();
+        let outputs = self.outputs.clone();
         std::thread::spawn(move || {
             let report = |followed| drop(sender.send(followed));
-            exit_on_error(follow::run_in_process(&command, &client, &bar, report));
+            exit_on_error(follow::run_in_process(&command, outputs, &client, &bar, report));
         });
 
         // The follower leaves out what never grows, such as archives and documents with traces.
@@ -105,7 +120,8 @@ impl Import {
         let has_followed = !followed.is_empty();
         files.retain(|input| input.resolved.as_ref().is_none_or(|path| !followed.contains(path)));
         let sent = send(&self.command, &self.client, &files, None, &progress.bar)?;
-        let has_readable = has_followed || sent.unreadable < self.inputs.len().max(1);
+        let has_readable =
+            has_followed || sent.accepted > 0 || sent.unreadable < self.inputs.len().max(1);
         ensure!(has_readable, "no file could be read");
         Ok(self.imported(&sent))
     }
@@ -137,26 +153,17 @@ impl Import {
 
     fn imported(&self, sent: &Sent) -> Imported {
         let is_whole = !self.has_unreadable && sent.unreadable == 0 && sent.rejected == 0;
-        Imported { is_whole, has_skipped: sent.has_skipped }
+        let Sent { has_skipped, has_records_without_time, .. } = *sent;
+        Imported { is_whole, has_skipped, has_records_without_time }
     }
 }
 
-/// The paths that an argument stands for: itself if it exists, or else those that it matches.
-fn expand(argument: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let pattern = argument.to_str().filter(|text| text.contains(['*', '?', '[']));
-    let Some(pattern) = pattern.filter(|_| !argument.exists()) else {
-        return Ok(vec![argument.to_owned()]);
-    };
-
-    // As in a shell, a wildcard does not match the dot of a hidden file.
-    let options =
-        glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
-    let matches = glob::glob_with(pattern, options).with_context(|| format!("--file {pattern}"))?;
-    let paths = matches.collect::<Result<Vec<_>, _>>()?;
-    if paths.is_empty() {
-        bail!("no file matches {pattern}");
-    }
-    Ok(paths)
+/// Whether the output of this process goes into a file.
+fn is_stdout(input: &Input) -> bool {
+    let stdout = std::io::stdout().as_fd().try_clone_to_owned().map(File::from);
+    let stdout = stdout.and_then(|file| file.metadata()).ok().filter(Metadata::is_file);
+    let identity = |file: &Metadata| (file.dev(), file.ino());
+    stdout.is_some_and(|stdout| input.metadata.as_ref().map(identity) == Some(identity(&stdout)))
 }
 
 /// Ends the command after an error in the background. It would miss records from then on.
@@ -171,7 +178,9 @@ fn exit_on_error<T>(outcome: anyhow::Result<T>) {
 #[derive(Default)]
 struct Sent {
     unreadable: usize,
+    accepted: u64,
     rejected: u64,
+    has_records_without_time: bool,
     has_skipped: bool,
 }
 
@@ -192,7 +201,9 @@ fn send(
         sent.has_skipped |= sink.has_skipped;
         match outcome {
             Err(error) if error.is::<Unreadable>() => {
-                progress.suspend(|| note(&shown(&format!("{error:#}"))));
+                // The advice for a format must not lead to the configured server.
+                let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
+                progress.suspend(|| note(&shown(&text)));
                 sent.unreadable += 1;
             }
             outcome => outcome?,
@@ -204,7 +215,13 @@ fn send(
     for text in notices.into_iter().filter(|_| !command.quiet).chain(uploader.text_notices()) {
         progress.suspend(|| note(&shown(&text)));
     }
-    Ok(Sent { rejected: uploader.rejected, ..sent })
+    let has_records_without_time = uploader.has_records_without_time();
+    Ok(Sent {
+        accepted: uploader.accepted,
+        rejected: uploader.rejected,
+        has_records_without_time,
+        ..sent
+    })
 }
 
 /// Passes on the batches that may have a match.

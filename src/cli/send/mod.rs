@@ -14,6 +14,7 @@ mod input;
 mod lines;
 mod order;
 mod otlp;
+mod patterns;
 mod pod;
 mod preview;
 mod protobuf;

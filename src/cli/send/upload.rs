@@ -184,6 +184,11 @@ impl<'a> Uploader<'a> {
             .collect()
     }
 
+    /// Whether some records stand at the time of the import.
+    pub(super) fn has_records_without_time(&self) -> bool {
+        self.notices.contains_key("record_without_time")
+    }
+
     /// What was guessed or replaced in the text of the files, a sentence each.
     pub(super) fn text_notices(&self) -> Vec<String> {
         let notices = self.text_notices.iter();

@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 
 use super::arguments::{FileArguments, Format, OutputArguments, ServerArguments};
 use super::client::Client;
+use super::files;
 use super::output::{LineKind, Printer, shown, verdict};
 use super::response_reader::{Journey, Received};
 use super::search::grep::journeys::{Columns, add_events, entries, entry_line};
@@ -246,7 +247,7 @@ fn find(
                 command.output().note(&format!(
                     "  needle trace {}{}",
                     shown(id),
-                    shown(&super::files::as_flags())
+                    shown(&files::as_flags())
                 ));
             }
         }
@@ -272,11 +273,13 @@ fn explain_unknown_id(command: &TraceCommand, id: &str, searched: &Completeness)
         return verdict(false, searched, command.allow_partial);
     }
     // Without --since, a text that does not look like an id is searched in the last hour only.
-    let range = if needle_query::is_certain_id(id) { "" } else { " --since 2000-01-01" };
+    let files = shown(&files::as_flags());
+    let reads_all = needle_query::is_certain_id(id) || !files.is_empty();
+    let range = if reads_all { "" } else { " --since 2000-01-01" };
     let phrase = needle_query::quoted_text(id);
     command.output().note(&format!(
         "no record has the id {id}; to find it in the text of records: \
-         needle grep{range} '{phrase}'"
+         needle grep{range} '{phrase}'{files}"
     ));
     ExitStatus::Nothing
 }

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use needle_storage::RequestDecoder as _;
 use needle_storage::model::{RecordsView, Signal, words_lowercase};
 use needle_storage::predicate::{Comparison, IdKind, for_each_text};
 
 use super::super::charset::text_of;
-use super::super::tests::{DECODER, log_files, logs_of, outcome, request};
+use super::super::tests::{log_files, logs_of, outcome, request};
 use super::*;
 use crate::parse_warnings::ParseWarnings;
 
@@ -30,8 +29,8 @@ fn assert_law(folder: &Path, words_max: usize) -> usize {
     for path in log_files(folder).iter().filter(|path| !path.ends_with("expected.json")) {
         let posted = request(&std::fs::read(path).unwrap());
         let body = text_of(&posted, &ParseWarnings::default()).unwrap();
-        let decoded = DECODER.decode(&posted).unwrap();
-        let view = RecordsView::new(Signal::Logs, &decoded.records);
+        let read = outcome(&posted.body);
+        let view = RecordsView::new(Signal::Logs, &read.decoded.records);
         let mut words = BTreeSet::new();
         for row in 0..view.len() {
             for_each_text(&view, row, |text| {
@@ -43,7 +42,7 @@ fn assert_law(folder: &Path, words_max: usize) -> usize {
         let written = body.to_ascii_lowercase();
         words.retain(|word| !written.contains(word));
         let mut ids = BTreeSet::new();
-        for log in logs_of(&outcome(&posted.body)) {
+        for log in logs_of(&read) {
             ids.extend(log.common.request_ids);
             ids.extend(log.common.trace_id.map(|id| id.to_string()));
             ids.extend(log.common.span_id.map(|id| id.to_string()));

@@ -5,6 +5,8 @@ use std::io::IsTerminal;
 
 use jiff::Timestamp;
 use needle_api::RemarkKind;
+use needle_query::Query;
+use needle_storage::predicate::Predicate;
 
 use super::GrepCommand;
 use crate::cli::arguments::Format;
@@ -40,10 +42,15 @@ pub(super) fn print(
         suggestions = suggestions::of(client, search, &command.output);
     }
 
-    // The other suggestions speak of all records, and the server of large files has only some.
+    // The server of large files has only the records whose lines may have the words.
     let has_skipped = files::named().is_some_and(|files| files.has_skipped());
     if printed.has_matches || has_skipped {
         suggestions.retain(|it| it.remark.kind == RemarkKind::Looser);
+    }
+    if has_skipped {
+        let offered = |it: &Suggestion| Query::parse(it.remark.query.as_deref()?).ok();
+        let reads_values = |test: &Predicate| matches!(test, Predicate::AnyValue(_));
+        suggestions.retain(|it| offered(it).is_some_and(|it| !it.filter().has_test(reads_values)));
     }
 
     for suggestion in &suggestions {

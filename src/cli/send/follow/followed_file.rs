@@ -1,7 +1,9 @@
 //! A content that is followed: reads what is appended to it, and cuts it into batches of whole
 //! records.
 
+use std::fs::File;
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -42,6 +44,8 @@ pub(super) struct FollowedFile {
     reading: Option<Reading>,
     /// When the file was last seen to change.
     active: Timestamp,
+    /// Whether a command with `--file` has found it at its start, and imports it if it is skipped.
+    is_of_start: bool,
 }
 
 struct Reading {
@@ -69,7 +73,14 @@ enum Cut {
 
 impl FollowedFile {
     pub(super) fn new(position: Position, now: Timestamp) -> FollowedFile {
-        FollowedFile { position, place: None, content: None, reading: None, active: now }
+        FollowedFile {
+            position,
+            place: None,
+            content: None,
+            reading: None,
+            active: now,
+            is_of_start: false,
+        }
     }
 
     /// Whether the file has not changed for so long.
@@ -77,11 +88,18 @@ impl FollowedFile {
         has_passed(duration, self.active, now)
     }
 
-    /// Counts the silence of the file from its last change, and not from when it was found.
+    /// Counts the silence of the file from its last change, and not from when it was found. A file
+    /// that ends as JSON does is taken for whole: programs often save it without a line break.
     pub(super) fn assume_silence(&mut self) {
-        if let Some((_, stamp)) = &self.place {
-            self.active = self.active.min(stamp.modified);
+        let Some((path, stamp)) = &self.place else { return };
+        let mut last = [0];
+        let read =
+            File::open(path).and_then(|it| it.read_at(&mut last, stamp.bytes.saturating_sub(1)));
+        if read.is_ok() && matches!(last, [b'}' | b']']) {
+            self.active -= LINE_SILENCE;
         }
+        self.active = self.active.min(stamp.modified);
+        self.is_of_start = true;
     }
 
     /// Whether the last search found its file in another state than the position has.
@@ -184,8 +202,15 @@ impl FollowedFile {
             Frames::Lines(Box::new(cutter), kind)
         };
         let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
-        let format = head.format(command.format, false).and_then(|format| match format {
-            DetectedFormat::Traces(_) => Err("holds traces: send it without --follow".to_owned()),
+        let format = head.format(command.format, false);
+        let may_change = may_change && !matches!(format, Ok(DetectedFormat::Traces(_)));
+        let remedy = if command.is_in_process {
+            "start again to read it"
+        } else {
+            "send it without --follow"
+        };
+        let format = format.and_then(|format| match format {
+            DetectedFormat::Traces(_) => Err(format!("holds traces: {remedy}")),
             other => Ok(other),
         });
         let frames = match format {
@@ -195,7 +220,9 @@ impl FollowedFile {
             _ if may_change && position.offset == 0 => return Ok(false),
             Ok(_) => lines(BatchKind::Lines),
             Err(reason) => {
-                outbox.say(format!("{}: {reason}", position.log.path.display()));
+                if !self.is_of_start {
+                    outbox.say(format!("{}: {reason}", position.log.path.display()));
+                }
                 position.is_skipped = true;
                 return Ok(false);
             }

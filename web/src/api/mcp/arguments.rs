@@ -81,7 +81,9 @@ impl Call {
         let (limit, now) = (limit.map(|limit| limit.clamp(1, LIMIT_MAX)), UnixNanos::now());
         let mut call = Call { web, tenant, query, start: None, end: None, limit, texts, now };
         (call.start, call.end) = (call.time("since")?, call.time("until")?);
-        if call.text("since").is_none() && certain_ids(call.query.text()).is_empty() {
+        let reads_all =
+            call.web.settings().is_of_files || !certain_ids(call.query.text()).is_empty();
+        if call.text("since").is_none() && !reads_all {
             call.start = Some(call.end.unwrap_or(now).saturating_add_signed(-RANGE_DEFAULT_NS));
         }
         call.end = call.end.or(call.start.map(|_| now));
@@ -138,10 +140,18 @@ impl Call {
         self.answer_with(page, self.query.text())
     }
 
-    /// The same, with another query in the link.
+    /// An empty answer with a link, which is relative to the UI.
+    pub(super) fn linking_to(&self, link: &str) -> Text {
+        match self.web.settings().is_of_files {
+            true => Text::new("", ""),
+            false => Text::new(self.web.external_url(), link),
+        }
+    }
+
+    /// Like [`Call::answer`], with another query in the link.
     pub(super) fn answer_with(&self, page: &str, query: &str) -> Text {
         let link = page_link(page, query, self.start, self.end);
-        let mut text = Text::new(self.web.external_url(), &link);
+        let mut text = self.linking_to(&link);
         let [start, end] = [(self.start, "the first record"), (self.end, "the last record")]
             .map(|(time, open)| time.map_or_else(|| open.to_owned(), needle_query::time_text));
         text.line(&format!("time range: {start} to {end}"));

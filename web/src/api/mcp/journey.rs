@@ -36,7 +36,7 @@ pub(super) async fn journey(call: Call) -> Result<String, ApiError> {
     let request = JourneyRequest { id: id.clone(), inferred: true, corrected: true, limit, cursor };
     let journey = call.within(call.engine().journey_with_mentions(&call.tenant, request)).await?;
     let journey = journey.ok_or_else(|| ApiError::UnknownId { id: id.clone() })?;
-    let text = Text::new(call.web.external_url(), &journey_link(&id));
+    let text = call.linking_to(&journey_link(&id));
     Ok(crate::api::v1::response::blocking(move || write(&journey, text)).await)
 }
 

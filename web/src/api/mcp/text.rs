@@ -86,7 +86,8 @@ impl Text {
         if self.has_cut_line {
             self.body += "truncated: the lines that end with …\n";
         }
-        format!("{}{}link: {}", self.body, self.remarks, self.link)
+        let label = if self.link.is_empty() { "" } else { "link: " };
+        format!("{}{}{label}{}", self.body, self.remarks, self.link)
     }
 }
 
