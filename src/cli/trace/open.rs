@@ -52,7 +52,11 @@ pub(crate) fn run(command: &OpenCommand) -> anyhow::Result<ExitStatus> {
     let (sender, interrupted) = mpsc::channel();
     shutdown::on_ctrl_c(move || _ = sender.send(()))?;
     files.follow_pipes();
-    let page = id.map_or("?from=all".to_owned(), |id| format!("journey/{}", path_segment(id)));
+    let page = match id {
+        Some(id) => format!("journey/{}", path_segment(id)),
+        None if files.has_stdin() => "live".to_owned(),
+        None => "explore".to_owned(),
+    };
     let (link, redirect) = files.link_and_redirect(&page)?;
     show(&link, &redirect)?;
     note("serving the files at this address; Ctrl-C stops");

@@ -5,6 +5,9 @@ const meta = globalThis.document?.querySelector<HTMLMetaElement>('meta[name="nee
 /** Without `/` at its end, so it is empty at the root of a host. The server writes it into the page. */
 export const BASE = (meta?.content ?? "/").replace(/\/$/, "");
 
+/** Whether `needle open --file` serves the page. Its path names its port (`src/cli/files/server.rs`). */
+export const IS_OF_FILES = BASE === `/files-${globalThis.location?.port}`;
+
 /** The whole address of a page or a route, for people and programs elsewhere. */
 export const absolute = (path: string): string => location.origin + BASE + path;
 

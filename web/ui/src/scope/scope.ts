@@ -1,6 +1,7 @@
 // The scope of every page: a query and a time range, as they stand in the address.
 
 import type { Times } from "../api";
+import { IS_OF_FILES } from "../api/base";
 import { store, stored } from "../session/stored";
 import { shiftedPeriod, type Period, type TimeRange } from "../time/range";
 
@@ -19,7 +20,8 @@ export const SCOPE_NAMES = ["q", "from", "to", "tz", "refresh"] as const;
 export const ALL_TIME = "all";
 
 const STORAGE_KEY = "needle.range";
-const DEFAULT_FROM = "1h";
+// Files are often older than an hour.
+const DEFAULT_FROM = IS_OF_FILES ? ALL_TIME : "1h";
 
 /** The range that a page without one begins with: the reader's last relative one, else an hour. */
 export function defaultFrom(): string {

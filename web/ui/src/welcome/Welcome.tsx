@@ -4,7 +4,7 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
-import { absolute } from "../api/base";
+import { absolute, IS_OF_FILES } from "../api/base";
 import { sendLog, status, type ServerStatus } from "../api";
 import { CopyButton } from "../design/Copy";
 import { Icon } from "../design/Icon";
@@ -19,6 +19,22 @@ import { STORE_KEY, useStoreIsEmpty } from "./useStoreIsEmpty";
 const POLL_MS = 2_000;
 
 export default function Welcome() {
+  return IS_OF_FILES ? <FilesWithoutRecords /> : <Setup />;
+}
+
+/** The server of files has no senders to set up. */
+function FilesWithoutRecords() {
+  const isEmpty = useStoreIsEmpty();
+  return (
+    <p role="status" className="p-10 text-center text-muted">
+      {isEmpty
+        ? "The files have no records yet. This page shows the first one when it is written."
+        : "This page shows only the files of needle open. To send records, start needle serve."}
+    </p>
+  );
+}
+
+function Setup() {
   const query = useQuery({
     queryKey: ["status"],
     queryFn: ({ signal }) => status(signal),
