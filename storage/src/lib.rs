@@ -49,7 +49,7 @@ pub use read::snapshot::{
     DerivedRowVisitor, DistinctValues, ExcludedRecords, FieldComparison, FieldProfile,
     FoundRecords, FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram,
     HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, Measure, PageMemory, PartialResult,
-    PlacedRowVisitor, ReadError, ReadFields, RecordSets, RecordsSince, ReusableResult,
+    PlacedRowVisitor, ReadError, ReadFields, ReadLog, RecordSets, RecordsSince, ReusableResult,
     ReusableResults, Rollup, RollupContent, ScanBySegment, ScanProgress, Search,
     SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion, StoredSize,
     Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts, ValueCounts,

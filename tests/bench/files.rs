@@ -16,6 +16,8 @@ const SMALL_BYTES: usize = 1_000_000;
 /// No generated line has this word or this id. Three lines in the middle of a file have both.
 const WORD: &str = "zebra";
 const ID: &str = "4bf92f35-77b3-4da6-a3ce-929d0e0e4736";
+/// The request with this id passes three services, so its tree depends on other requests.
+const NESTED_ID: &str = "0af76519-16cd-43dd-8448-eb211c80319c";
 const ERRORS_BY_JQ: &str =
     r#"reduce (inputs | select(.level == "error")) as $l ({}; .[$l.msg] += 1)"#;
 
@@ -38,6 +40,7 @@ pub(crate) fn measure(seed: u64, bytes: usize) -> Table {
     let mut add = |arguments: &[&str], file: &Path, expected, goal, baseline: Option<&Run>| {
         let size = megabytes(file.metadata().unwrap().len());
         let name = format!("{size}: {}", arguments.join(" ").replace(ID, "ID"));
+        let name = name.replace(NESTED_ID, "ID of three services");
         say(&format!("files: {name}"));
         let own = run(needle(arguments).arg("--file").arg(file));
         if !own.stdout.contains::<&str>(expected) {
@@ -60,6 +63,8 @@ pub(crate) fn measure(seed: u64, bytes: usize) -> Table {
     add(&["grep", "-c", ID], &large, "3\n", "<= 10 times grep", Some(&id));
     add(&["trace", ID], &large, "3 logs", "<= 10 times grep", Some(&id));
 
+    add(&["trace", NESTED_ID], &large, "3 services", "<= 10 times grep", Some(&id));
+
     let has_jq = Command::new("jq").arg("--version").output().is_ok();
     let jq = has_jq.then(|| run(Command::new("jq").args(["-n", ERRORS_BY_JQ]).arg(&large)));
     add(&["errors"], &large, "locked", "<= jq", jq.as_ref());
@@ -74,6 +79,9 @@ fn write(path: &Path, seed: u64, bytes: usize) {
         writeln!(file, "{}", Form::Json.line(seed, number)).unwrap();
         if (lines / 2..lines / 2 + 3).contains(&number) {
             let time = Form::time(number);
+            let nested = serde_json::json!({"time": format!("{time:.3}"), "msg": "step",
+                "service": format!("s{number}"), "request_id": NESTED_ID});
+            writeln!(file, "{nested}").unwrap();
             writeln!(file, r#"{{"time":"{time:.3}","msg":"a {WORD}","request_id":"{ID}"}}"#)
                 .unwrap();
         }

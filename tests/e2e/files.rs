@@ -248,6 +248,59 @@ fn a_search_that_skips_lines_finds_what_a_server_finds() {
 }
 
 #[test]
+fn a_journey_from_parts_of_large_files_is_that_of_a_server() {
+    let machine = Machine::new();
+    let line = |ms: u32, service: &str, ids: &str| {
+        format!(
+            "{{\"time\":{},\"service\":\"{service}\",\"msg\":\"step\",{ids}}}\n",
+            1_780_315_300_000 + u64::from(ms)
+        )
+    };
+    let request = r#""request_id":"4bf92f35-77b3-4da6-a3ce-929d0e0e4736""#;
+    let trace = r#""trace_id":"0af7651916cd43dd8448eb211c80319c""#;
+    let other = |number: u32| format!(r#""request_id":"7c1e00aa55ff4b2d9e{number:014}""#);
+
+    // The lines of one request, a mention of it, and requests that show who calls whom lie apart.
+    let of_three = |number: u32| {
+        let id = other(number);
+        let access =
+            format!(r#""request":"GET /a HTTP/1.1","status":200,"request_time":0.054,{id}"#);
+        let steps = [(2, "a"), (10, "b"), (40, "b"), (50, "a")];
+        let steps = steps.map(|(ms, service)| line(100 * number + ms, service, &id));
+        steps.concat() + &line(100 * number + 54, "proxy", &access)
+    };
+    let parts = [
+        line(0, "front", request) + &line(50, "front", &format!("{request},{trace}")),
+        line(10, "back", trace) + &line(40, "back", trace),
+        String::from_iter((1..20).map(of_three)),
+        of_three(20),
+        line(60, "audit", r#""rid":"0af7651916cd43dd8448eb211c80319c""#),
+    ];
+    let apart = (0..)
+        .zip(parts)
+        .map(|(at, part)| part + &lines(Form::WideJson, 3_500 * at..3_500 * (at + 1)));
+    let path = machine.write("app.log", String::from_iter(apart));
+    let server = Server::start();
+    stdout_of(&server.cli(&["send", path.to_str().unwrap()]));
+
+    let files = ["--file", "app.log"];
+    let tree = |id: &str| assert_same(&machine, &server, &["trace", id], &files);
+    let joined = tree("4bf92f3577b34da6a3ce929d0e0e4736");
+    assert!(joined.contains("back") && joined.contains("audit"), "{joined}");
+    assert!(tree("7c1e00aa55ff4b2d9e00000000000020").contains("at work when it began"));
+    assert_eq!(tree("0af76519").lines().count(), joined.lines().count());
+
+    // A record has a lower number if lines before it were skipped.
+    let last_number = |output: Output| {
+        let journey: Value = serde_json::from_str(&stdout_of(&output)).unwrap();
+        journey["mentions"]["records"][0]["record_id"].as_str().unwrap().parse::<u64>().unwrap()
+    };
+    let arguments = ["trace", "4bf92f3577b34da6a3ce929d0e0e4736", "--json"];
+    let of_files = last_number(machine.run(&[&arguments[..], &files].concat()));
+    assert!(of_files < last_number(server.cli(&arguments)));
+}
+
+#[test]
 fn a_tail_follows_a_file_through_a_rotation() {
     let machine = Machine::new();
     let line = |number: u32| format!("2026-07-01T06:00:0{number}Z INFO line {number}\n");
@@ -326,7 +379,7 @@ fn only_the_link_of_open_leads_to_the_records() {
     let settings = ureq::Agent::config_builder().max_redirects(0).proxy(None).build();
     let entered = settings.new_agent().get(&link).call().unwrap();
     let header = |name: &str| entered.headers()[name].to_str().unwrap();
-    assert!(format!("{base}/?from=all").ends_with(header("location")), "{entered:?}");
+    assert!(format!("{base}/explore").ends_with(header("location")), "{entered:?}");
     let cookie = [("cookie", header("set-cookie").split(';').next().unwrap())];
     let counted = || -> Value { request_with("GET", &count, &cookie).expect(200)["count"].clone() };
     assert_eq!(counted(), 5);

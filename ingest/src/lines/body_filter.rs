@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use needle_storage::model::colours::{without_colours, without_text_colours};
 use needle_storage::model::{CanonicalId, for_each_term, unescape};
-use needle_storage::predicate::{Field, IdTest, Predicate, TextTest};
+use needle_storage::predicate::{IdTest, Predicate, TextTest};
 use regex::bytes::{Regex, RegexBuilder};
 
 /// A shorter text stands in nearly every body.
@@ -31,6 +31,8 @@ static CODES: LazyLock<Regex> =
 /// Texts of which each matching record has one.
 #[derive(Debug)]
 pub struct BodyFilter {
+    /// They have only ASCII letters and digits.
+    patterns: Vec<String>,
     texts: Regex,
     /// Whether a match may have an id of 128 bits in decimal digits in place of these texts. Such
     /// digits do not show the lower half of the id.
@@ -38,19 +40,23 @@ pub struct BodyFilter {
 }
 
 impl BodyFilter {
-    /// None if a match needs no word and no id. Also none if the query tests other fields than the
-    /// level, because the notes on such a test depend on all records.
+    /// None if a match needs no word and no id.
     pub fn of(predicate: &Predicate) -> Option<BodyFilter> {
-        let tests_field = predicate.has_test(|test| match test {
-            Predicate::Field { field, .. } => *field != Field::Severity,
-            test => !matches!(test, Predicate::All | Predicate::Text(_) | Predicate::Id(_)),
-        });
-        let patterns = required_patterns(predicate).filter(|it| !tests_field && !it.is_empty())?;
+        let mut patterns = required_patterns(predicate).filter(|it| !it.is_empty())?;
+        patterns.iter_mut().for_each(|pattern| pattern.make_ascii_lowercase());
+        patterns.sort_unstable();
+        patterns.dedup();
         let mut builder = RegexBuilder::new(&patterns.join("|"));
         let texts = builder.case_insensitive(true).unicode(false).build().ok()?;
         let takes_long_numbers = predicate
             .has_test(|test| matches!(test, Predicate::Id(id) if !numbers_of(id).is_empty()));
-        Some(BodyFilter { texts, takes_long_numbers })
+        Some(BodyFilter { patterns, texts, takes_long_numbers })
+    }
+
+    /// Whether it lets each body pass that another filter does.
+    pub fn covers(&self, other: &BodyFilter) -> bool {
+        other.patterns.iter().all(|text| self.texts.is_match(text.as_bytes()))
+            && (self.takes_long_numbers || !other.takes_long_numbers)
     }
 
     /// False if no record of these lines matches. They are in UTF-8.

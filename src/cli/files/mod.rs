@@ -4,6 +4,7 @@
 //! send` imports the files into it. Every client of the process then talks to that server. So a
 //! command has no code of its own for files, and it cannot reach the configured server.
 
+mod journey;
 mod server;
 mod typed;
 
@@ -15,13 +16,14 @@ use anyhow::anyhow;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use needle_ingest::BodyFilter;
 use needle_query::Query;
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Field, Predicate};
 
 use super::arguments::{FileArguments, TimeArguments, TimeRange};
 use super::client::{self, Client};
 use super::send::{Import, Imported};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal::note;
+pub(crate) use journey::WantedJourney;
 pub(crate) use server::{Purpose, TemporaryServer};
 pub(super) use typed::{TypedFlags, names_file, note_files_among_words};
 
@@ -33,12 +35,17 @@ pub(crate) struct Files {
     arguments: FileArguments,
     purpose: Purpose,
     flags: TypedFlags,
-    /// The command needs no records but its matches.
-    wanted: OnceLock<Predicate>,
+    wanted: OnceLock<Wanted>,
     /// The first client loads them. An error is kept too, because a pipe can be read only once.
     loaded: OnceLock<anyhow::Result<Loaded>>,
     /// The id behind the last record, once all inputs have ended.
     end: OnceLock<u64>,
+}
+
+/// The records that a command needs, if these are not all.
+enum Wanted {
+    Matches(Predicate),
+    Journey(WantedJourney),
 }
 
 /// The server with the records that the files had at the start.
@@ -132,9 +139,20 @@ pub(crate) fn as_flags() -> String {
 impl Files {
     /// Lets the import skip lines that a query cannot match. Call it before the first client.
     pub(crate) fn want_only_matches(&self, query: &Query) {
-        if !query.has_steps() && !query.makes_table() && !query.asks_for_patterns() {
-            self.wanted.get_or_init(|| query.filter().clone());
+        // The notes on a test of a field depend on all records.
+        let tests_field = query.filter().has_test(|test| match test {
+            Predicate::Field { field, .. } => *field != Field::Severity,
+            test => !matches!(test, Predicate::All | Predicate::Text(_) | Predicate::Id(_)),
+        });
+        let has_pipe = query.has_steps() || query.makes_table() || query.asks_for_patterns();
+        if !tests_field && !has_pipe {
+            self.wanted.get_or_init(|| Wanted::Matches(query.filter().clone()));
         }
+    }
+
+    /// Lets the import skip lines that a journey does not read. Call it before the first client.
+    pub(crate) fn want_only_journey(&self, journey: WantedJourney) {
+        self.wanted.get_or_init(|| Wanted::Journey(journey));
     }
 
     /// Whether the server lacks records that the query cannot match.
@@ -150,7 +168,7 @@ impl Files {
     /// Begins to read the pipes of a command that follows. Their lines are new records from now on.
     pub(crate) fn follow_pipes(&'static self) {
         let Some(Loaded { server, import, .. }) = self.loaded() else { return };
-        import.follow_pipes(|| {
+        import.follow_pipes(&server.client(None), || {
             self.end.get_or_init(|| server.next_record());
         });
     }
@@ -201,14 +219,31 @@ impl Files {
     }
 
     fn load(&self) -> anyhow::Result<Loaded> {
-        let server = TemporaryServer::start(self.purpose)?;
         let begun = Timestamp::now();
-        let zone = self.flags.zone.clone();
-        let import = Import::new(server.client(None), &self.arguments, zone, self.flags.is_quiet)?;
-        let imported = match self.purpose {
-            Purpose::Ask => import.read(self.wanted.get().and_then(BodyFilter::of).as_ref())?,
-            Purpose::Follow | Purpose::Browse => import.follow_files()?,
-        };
+        let import = Import::new(&self.arguments, self.flags.zone.clone(), self.flags.is_quiet)?;
+        let (server, imported) = self.fill_server(&import)?;
         Ok(Loaded { server, import, imported, period: begun..Timestamp::now() })
+    }
+
+    /// Starts a server, and sends it at least the records that the command needs.
+    fn fill_server(&self, import: &Import) -> anyhow::Result<(TemporaryServer, Imported)> {
+        let mut filter = None;
+        match self.wanted.get() {
+            Some(Wanted::Matches(predicate)) => filter = BodyFilter::of(predicate),
+            Some(Wanted::Journey(wanted)) => {
+                if let Some(loaded) = journey::load(import, wanted)? {
+                    return Ok(loaded);
+                }
+            }
+            None => {}
+        }
+
+        let server = TemporaryServer::start(self.purpose)?;
+        let client = server.client(None);
+        let imported = match self.purpose {
+            Purpose::Ask => import.read(&client, filter.as_ref())?,
+            Purpose::Follow | Purpose::Browse => import.follow_files(&client)?,
+        };
+        Ok((server, imported))
     }
 }

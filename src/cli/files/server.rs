@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -18,9 +18,10 @@ use jiff::Timestamp;
 use needle_ingest::Ingest;
 use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::predicate::Predicate;
-use needle_storage::{Search, Store};
+use needle_storage::{ReadLog, Search, Store};
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
 use crate::cli::arguments::TimeRange;
@@ -45,7 +46,7 @@ pub(crate) enum Purpose {
     Browse,
 }
 
-/// The server. It runs until the process ends, because a shutdown would flush records for nothing.
+/// The server. It runs until it is dropped. It has no shutdown, which would flush for nothing.
 pub(crate) struct TemporaryServer {
     routes: Router,
     runtime: Handle,
@@ -53,6 +54,26 @@ pub(crate) struct TemporaryServer {
     folder: PathBuf,
     url: String,
     token: Option<String>,
+    _server: Mutex<Server>,
+}
+
+/// Where the servers of this process run.
+struct Place {
+    runtime: Runtime,
+    folder: PathBuf,
+}
+
+impl Place {
+    fn of_process() -> anyhow::Result<&'static Place> {
+        static PLACE: OnceLock<Place> = OnceLock::new();
+        if let Some(place) = PLACE.get() {
+            return Ok(place);
+        }
+        let runtime = serve::runtime()?;
+        runtime.block_on(async { shutdown::remove_folder_at_signal() })?;
+        let folder = temporary_folder::create(&std::env::temp_dir()).with_context(cannot_keep)?;
+        Ok(PLACE.get_or_init(|| Place { runtime, folder }))
+    }
 }
 
 /// Decides when the server takes the next request with records.
@@ -65,16 +86,12 @@ struct WriteCheck {
 
 impl TemporaryServer {
     pub(crate) fn start(purpose: Purpose) -> anyhow::Result<TemporaryServer> {
-        let runtime = serve::runtime()?;
-        let server = runtime.block_on(TemporaryServer::start_on(runtime.handle(), purpose))?;
-        std::mem::forget(runtime);
-        Ok(server)
+        let place = Place::of_process()?;
+        place.runtime.block_on(TemporaryServer::start_in(place, purpose))
     }
 
-    async fn start_on(runtime: &Handle, purpose: Purpose) -> anyhow::Result<TemporaryServer> {
-        shutdown::remove_folder_at_signal()?;
-        let parent = std::env::temp_dir();
-        let folder = temporary_folder::create(&parent).with_context(|| cannot_keep(&parent))?;
+    async fn start_in(place: &Place, purpose: Purpose) -> anyhow::Result<TemporaryServer> {
+        let folder = tempfile::tempdir_in(&place.folder).with_context(cannot_keep)?.keep();
         let mut settings = settings(&folder, purpose)?;
 
         let mut url = URL_WITHOUT_PORT.to_owned();
@@ -85,21 +102,30 @@ impl TemporaryServer {
             let bound =
                 TcpListener::bind(address).await.context("cannot open a port for the UI")?;
 
-            // Cookies are not separated by port (RFC 6265, section 8.5), but they are by path.
+            // Cookies are not separated by port (RFC 6265, section 8.5), but they are by path. The
+            // UI knows by this path that it shows files (`web/ui/src/api/base.ts`).
             let address = bound.local_addr()?;
             url = format!("http://{address}/files-{}", address.port());
             listener = Some(bound);
-            token = Some(require_token(&mut settings, &folder).context(cannot_keep(&parent))?);
+            token = Some(require_token(&mut settings, &folder).with_context(cannot_keep)?);
         }
         settings.external_url = Some(url.clone());
 
         let server = Server::start(&settings, Listeners::of_http(listener)).await;
-        let server = server.with_context(|| cannot_keep(&parent))?;
+        let server = server.with_context(cannot_keep)?;
         let writes = WriteCheck { store: server.store(), tail_position: watch::Sender::new(None) };
         let routes = server.http_routes();
         let routes = routes.layer(middleware::from_fn_with_state(writes.clone(), check_write));
-        std::mem::forget(server);
-        Ok(TemporaryServer { routes, runtime: runtime.clone(), writes, folder, url, token })
+        let runtime = place.runtime.handle().clone();
+        Ok(TemporaryServer {
+            routes,
+            runtime,
+            writes,
+            folder,
+            url,
+            token,
+            _server: Mutex::new(server),
+        })
     }
 
     pub(crate) fn client(&self, timeout: Option<Duration>) -> Client {
@@ -125,6 +151,10 @@ impl TemporaryServer {
         };
         let found = self.writes.store.snapshot(&Tenant::default()).search(&newest, &|| false);
         timestamp(found.ok()?.records.first()?.common().time.saturating_add_signed(1))
+    }
+
+    pub(super) fn log_reads(&self) -> ReadLog {
+        self.writes.store.log_reads()
     }
 
     /// The id that the next record gets.
@@ -190,7 +220,8 @@ fn require_token(settings: &mut Settings, folder: &Path) -> std::io::Result<Stri
     Ok(token)
 }
 
-fn cannot_keep(parent: &Path) -> String {
+fn cannot_keep() -> String {
+    let parent = std::env::temp_dir();
     format!("cannot keep records in {} (TMPDIR names another folder)", parent.display())
 }
 
@@ -201,7 +232,7 @@ async fn check_write(State(check): State<WriteCheck>, request: Request, next: Ne
 
     // A server lets its senders retry until the disk has room again. Here the user is waiting.
     if let Some(failure) = check.store.flush_failure() {
-        let message = format!("{}: {failure}", cannot_keep(&std::env::temp_dir()));
+        let message = format!("{}: {failure}", cannot_keep());
         return needle_web::deny(StatusCode::INSUFFICIENT_STORAGE, message);
     }
 

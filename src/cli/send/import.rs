@@ -1,7 +1,9 @@
 //! Sends the files of `--file` to the server of this process, as `needle send` would.
 
+use std::collections::BTreeSet;
 use std::fs::{File, Metadata};
 use std::io::IsTerminal as _;
+use std::ops::RangeInclusive;
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -10,11 +12,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use indicatif::{ProgressBar, ProgressDrawTarget};
-use needle_ingest::{BodyFilter, TextNotice};
+use needle_ingest::BodyFilter;
+use parking_lot::Mutex;
 
+use super::candidates::{Candidates, Skipping, TooManyCandidates};
 use super::input::{self, Input, Unreadable};
 use super::upload::Uploader;
-use super::{BATCH_BYTES, Batch, SendCommand, Sink, Target, follow, patterns, progress, read};
+use super::{BATCH_BYTES, SendCommand, follow, patterns, progress, read};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
 use crate::cli::output::shown;
@@ -24,13 +28,14 @@ use crate::terminal::note;
 
 /// An import that takes longer shows its progress.
 const PROGRESS_DELAY: Duration = Duration::from_secs(1);
+/// A pass that stores more bytes than these, or than an eighth of the files, gives up.
+const PASS_BYTES: RangeInclusive<u64> = 8 << 20..=64 << 20;
 /// So many bytes of each input are never skipped. The notes on a search need some of its records.
 const UNSKIPPED_BYTES: usize = 4 * BATCH_BYTES;
 
 /// The inputs, and how they are read.
 pub(crate) struct Import {
     command: Arc<SendCommand>,
-    client: Client,
     inputs: Vec<Input>,
     /// The file among the listed ones that is stdout, if there is one.
     outputs: Vec<PathBuf>,
@@ -49,7 +54,6 @@ pub(crate) struct Imported {
 impl Import {
     /// Lists the inputs. `zone` is that of times without one.
     pub(crate) fn new(
-        client: Client,
         arguments: &FileArguments,
         zone: Option<String>,
         is_quiet: bool,
@@ -85,20 +89,56 @@ impl Import {
             ..SendCommand::default()
         };
         let has_unreadable = !unreadable.is_empty();
-        Ok(Import { command: Arc::new(command), client, inputs, outputs, has_unreadable })
+        Ok(Import { command: Arc::new(command), inputs, outputs, has_unreadable })
     }
 
     /// Reads all inputs to their end. With a filter, it leaves out batches without a match.
-    pub(crate) fn read(&self, filter: Option<&BodyFilter>) -> anyhow::Result<Imported> {
+    pub(crate) fn read(
+        &self,
+        client: &Client,
+        filter: Option<&BodyFilter>,
+    ) -> anyhow::Result<Imported> {
+        let skipping =
+            |filter| Skipping { filter, first_bytes: UNSKIPPED_BYTES, bytes_max: u64::MAX };
+        self.read_skipping(client, filter.map(skipping))
+    }
+
+    /// Whether the inputs can be read several times, and are too large to store at little cost.
+    pub(crate) fn is_worth_passes(&self) -> bool {
+        self.inputs.iter().all(Input::is_file) && self.bytes() > *PASS_BYTES.start()
+    }
+
+    /// Reads only the batches that may have a match. None if these are many.
+    pub(crate) fn read_few(
+        &self,
+        client: &Client,
+        filter: &BodyFilter,
+    ) -> anyhow::Result<Option<Imported>> {
+        let bytes_max = (self.bytes() / 8).clamp(*PASS_BYTES.start(), *PASS_BYTES.end());
+        match self.read_skipping(client, Some(Skipping { filter, first_bytes: 0, bytes_max })) {
+            Err(error) if error.is::<TooManyCandidates>() => Ok(None),
+            imported => imported.map(Some),
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.inputs.iter().filter_map(|input| input.metadata.as_ref()).map(Metadata::len).sum()
+    }
+
+    fn read_skipping(
+        &self,
+        client: &Client,
+        skipping: Option<Skipping<'_>>,
+    ) -> anyhow::Result<Imported> {
         ensure!(!self.inputs.is_empty(), "--file names no file: the folder has none to read");
         let progress = DelayedProgress::start(&self.command, &self.inputs);
-        let sent = send(&self.command, &self.client, &self.inputs, filter, &progress.bar)?;
+        let sent = send(&self.command, client, &self.inputs, skipping, &progress.bar)?;
         ensure!(sent.accepted > 0 || sent.unreadable < self.inputs.len(), "no file could be read");
         Ok(self.imported(&sent))
     }
 
     /// Reads the files to their present end, and goes on in the background when they grow.
-    pub(crate) fn follow_files(&self) -> anyhow::Result<Imported> {
+    pub(crate) fn follow_files(&self, client: &Client) -> anyhow::Result<Imported> {
         let mut files = self.inputs.clone();
         files.retain(|input| {
             input.is_file() && input.metadata.as_ref().is_some_and(|it| it.len() > 0)
@@ -107,19 +147,19 @@ impl Import {
         let (sender, caught_up) = mpsc::channel();
         let command =
             SendCommand { files: self.followed(), follow: true, ..(*self.command).clone() };
-        let client = self.client.clone();
+        let follower = client.clone();
         let bar = progress.bar.clone();
         let outputs = self.outputs.clone();
         std::thread::spawn(move || {
             let report = |followed| drop(sender.send(followed));
-            exit_on_error(follow::run_in_process(&command, outputs, &client, &bar, report));
+            exit_on_error(follow::run_in_process(&command, outputs, &follower, &bar, report));
         });
 
         // The follower leaves out what never grows, such as archives and documents with traces.
         let followed = caught_up.recv().context("the files cannot be followed")?;
         let has_followed = !followed.is_empty();
         files.retain(|input| input.resolved.as_ref().is_none_or(|path| !followed.contains(path)));
-        let sent = send(&self.command, &self.client, &files, None, &progress.bar)?;
+        let sent = send(&self.command, client, &files, None, &progress.bar)?;
         let has_readable =
             has_followed || sent.accepted > 0 || sent.unreadable < self.inputs.len().max(1);
         ensure!(has_readable, "no file could be read");
@@ -127,11 +167,11 @@ impl Import {
     }
 
     /// Reads each pipe in the background. Without files, `at_end` runs when all have ended.
-    pub(crate) fn follow_pipes(&self, at_end: impl FnOnce() + Send + 'static) {
+    pub(crate) fn follow_pipes(&self, client: &Client, at_end: impl FnOnce() + Send + 'static) {
         let pipes = self.inputs.iter().filter(|input| !input.is_file()).cloned();
         let readers = Vec::from_iter(pipes.map(|pipe| {
             let command = SendCommand { follow: true, ..(*self.command).clone() };
-            let client = self.client.clone();
+            let client = client.clone();
             std::thread::spawn(move || {
                 exit_on_error(send(&command, &client, &[pipe], None, &ProgressBar::hidden()));
             })
@@ -188,22 +228,23 @@ fn send(
     command: &SendCommand,
     client: &Client,
     inputs: &[Input],
-    filter: Option<&BodyFilter>,
+    skipping: Option<Skipping<'_>>,
     progress: &ProgressBar,
 ) -> anyhow::Result<Sent> {
     let mut uploader = Uploader::new(client, progress, command);
     let mut sent = Sent::default();
+    let mut room_bytes = skipping.map_or(u64::MAX, |it| it.bytes_max);
     for input in inputs {
         progress.set_message(shown(&input.name()));
         uploader.begin(input);
-        let mut sink = Candidates::new(&mut uploader, filter);
+        let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes);
         let outcome = read(command, input, progress, &mut sink);
         sent.has_skipped |= sink.has_skipped;
         match outcome {
             Err(error) if error.is::<Unreadable>() => {
                 // The advice for a format must not lead to the configured server.
                 let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
-                progress.suspend(|| note(&shown(&text)));
+                note_once(progress, &text);
                 sent.unreadable += 1;
             }
             outcome => outcome?,
@@ -213,7 +254,7 @@ fn send(
     // The notices count records, and the skipped ones would be missing.
     let notices = if sent.has_skipped { Vec::new() } else { uploader.notices() };
     for text in notices.into_iter().filter(|_| !command.quiet).chain(uploader.text_notices()) {
-        progress.suspend(|| note(&shown(&text)));
+        note_once(progress, &text);
     }
     let has_records_without_time = uploader.has_records_without_time();
     Ok(Sent {
@@ -224,50 +265,11 @@ fn send(
     })
 }
 
-/// Passes on the batches that may have a match.
-///
-/// The lines of a batch decide together how they are read, so only whole batches are skipped. The
-/// first record of a batch may continue the last one before it, so that batch is passed on too.
-struct Candidates<'a> {
-    sink: &'a mut dyn Sink,
-    filter: Option<&'a BodyFilter>,
-    bytes: usize,
-    /// The last batch, if it has no match.
-    held: Option<Batch>,
-    has_skipped: bool,
-}
-
-impl<'a> Candidates<'a> {
-    fn new(sink: &'a mut dyn Sink, filter: Option<&'a BodyFilter>) -> Candidates<'a> {
-        Candidates { sink, filter, bytes: 0, held: None, has_skipped: false }
-    }
-}
-
-impl Sink for Candidates<'_> {
-    fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
-        self.bytes += batch.body.len();
-
-        // The server may refuse a very long line, which the user must be told.
-        let may_skip = batch.target == Target::Lines
-            && self.bytes > UNSKIPPED_BYTES
-            && batch.body.len() < 2 * BATCH_BYTES;
-        if may_skip && self.filter.is_some_and(|filter| !filter.may_match(&batch.body)) {
-            self.held = Some(batch);
-            self.has_skipped = true;
-            return Ok(());
-        }
-        if let Some(previous) = self.held.take() {
-            self.sink.batch(previous)?;
-        }
-        self.sink.batch(batch)
-    }
-
-    fn reject(&mut self, line: u64, reason: &str) {
-        self.sink.reject(line, reason);
-    }
-
-    fn notice(&mut self, file: &str, notice: TextNotice) {
-        self.sink.notice(file, notice);
+/// Prints a note, unless an earlier pass over the files has.
+fn note_once(progress: &ProgressBar, text: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if PRINTED.lock().insert(text.to_owned()) {
+        progress.suspend(|| note(&shown(text)));
     }
 }
 

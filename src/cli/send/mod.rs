@@ -5,6 +5,7 @@
 //! twice.
 
 mod bodies;
+mod candidates;
 mod delivery;
 mod detect;
 mod follow;

@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 
 use super::arguments::{FileArguments, Format, OutputArguments, ServerArguments};
 use super::client::Client;
-use super::files;
+use super::files::{self, WantedJourney};
 use super::output::{LineKind, Printer, shown, verdict};
 use super::response_reader::{Journey, Received};
 use super::search::grep::journeys::{Columns, add_events, entries, entry_line};
@@ -125,11 +125,18 @@ struct FoundJourney {
 
 /// Runs the command.
 pub(crate) fn run(command: &TraceCommand) -> anyhow::Result<ExitStatus> {
-    let client = Client::new(&command.server)?;
     let options = [
         ("inferred", (!command.no_inferred).to_string()),
         ("corrected", command.corrected.to_string()),
     ];
+    let asks_only_journey =
+        command.diff.is_empty() && matches!(command.output.output, TraceFormat::Records(_));
+    if let Some(files) = files::named().filter(|_| asks_only_journey) {
+        let id = id_within(command.id.trim()).to_owned();
+        let may_be_prefix = !is_whole_id(&id);
+        files.want_only_journey(WantedJourney { id, options: options.to_vec(), may_be_prefix });
+    }
+    let client = Client::new(&command.server)?;
     if let [a, b] = command.diff.as_slice() {
         return print_diff(command, &client, &options, [a, b]);
     }

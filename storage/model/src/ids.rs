@@ -265,6 +265,16 @@ impl IdTerm {
         self.sort() == IdField::Link
     }
 
+    /// The id in the term, whatever its class. A span id and a lower half are ids of 64 bits.
+    pub fn id(&self) -> Option<CanonicalId> {
+        match self.0.split_first()? {
+            (b'k', linked) => IdTerm::from_bytes(linked).id(),
+            (b'w', bytes) => bytes.try_into().ok().map(CanonicalId::Wide),
+            (b'o', text) => str::from_utf8(text).ok().map(|text| CanonicalId::Opaque(text.into())),
+            (_, bytes) => bytes.try_into().ok().map(CanonicalId::Short),
+        }
+    }
+
     /// The term with these bytes, as returned by [`IdTerm::as_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> IdTerm {
         IdTerm(bytes.into())

@@ -17,7 +17,7 @@ use crate::metadata::MetadataStore;
 use crate::metrics::Metrics;
 use crate::model::{RecordId, Tenant};
 use crate::read::ShardCache;
-use crate::read::snapshot::{Snapshot, SnapshotPart, Summarizer};
+use crate::read::snapshot::{ReadLog, Snapshot, SnapshotPart, Summarizer};
 use crate::settings::StoreSettings;
 use crate::wal::{RawRequest, SharedDecoder};
 use accounting::{AccountLabels, RecordAccounting};
@@ -35,6 +35,7 @@ pub struct Store {
     /// For the questions that only a cluster has; none on one machine.
     node: Option<Arc<Node>>,
     documents: Arc<dyn MetadataStore>,
+    read_log: OnceLock<ReadLog>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -134,7 +135,13 @@ impl Store {
         shared.apply_harmless_retention();
         let threads = start_threads(&shared)?;
         let documents = open::documents(settings);
-        Ok(Arc::new(Store { shared, node: None, documents, threads: Mutex::new(threads) }))
+        Ok(Arc::new(Store {
+            shared,
+            node: None,
+            documents,
+            read_log: OnceLock::new(),
+            threads: Mutex::new(threads),
+        }))
     }
 
     /// Opens the store of a node of a cluster. The data folder of `settings` holds only a cache.
@@ -159,7 +166,13 @@ impl Store {
         let shared = Arc::new(StoreInner::new(settings, opened, disk, accounting, metrics));
         let threads = start_threads(&shared)?;
         let documents = node.documents();
-        Ok(Arc::new(Store { shared, node: Some(node), documents, threads: Mutex::new(threads) }))
+        Ok(Arc::new(Store {
+            shared,
+            node: Some(node),
+            documents,
+            read_log: OnceLock::new(),
+            threads: Mutex::new(threads),
+        }))
     }
 
     /// The documents of the data folder or the cluster. A node uses its pool of connections.
@@ -279,7 +292,14 @@ impl Store {
     /// A consistent view of a tenant's records: every record that was acknowledged before this
     /// call, once. In a cluster, by any node before [`Store::catch_up`] was called.
     pub fn snapshot(&self, tenant: &Tenant) -> Snapshot {
-        self.shared.snapshot(tenant)
+        let mut snapshot = self.shared.snapshot(tenant);
+        snapshot.read_log = self.read_log.get().cloned();
+        snapshot
+    }
+
+    /// Lists what the snapshots read that are taken from now on.
+    pub fn log_reads(&self) -> ReadLog {
+        self.read_log.get_or_init(ReadLog::default).clone()
     }
 
     /// Its settings.

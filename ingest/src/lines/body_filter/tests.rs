@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use needle_storage::model::{RecordsView, Signal, words_lowercase};
-use needle_storage::predicate::{Comparison, IdKind, for_each_text};
+use needle_storage::predicate::{Comparison, Field, IdKind, for_each_text};
 
 use super::super::charset::text_of;
 use super::super::tests::{log_files, logs_of, outcome, request};
@@ -114,6 +114,16 @@ fn an_id_passes_in_each_spelling() {
 }
 
 #[test]
+fn a_filter_covers_those_with_longer_texts() {
+    let covers = |one: &Predicate, other: &Predicate| {
+        BodyFilter::of(one).unwrap().covers(&BodyFilter::of(other).unwrap())
+    };
+    let text = "4bf92f3577b34da6a3ce929d0e0e4736";
+    assert!(covers(&id(text), &word(text)) && !covers(&word(text), &id(text)));
+    assert!(!covers(&id(text), &Predicate::Or(vec![id(text), id("req-7f3a9c1e")])));
+}
+
+#[test]
 fn only_a_query_that_needs_a_text_has_a_filter() {
     let not = |inner| Predicate::Not(Box::new(inner));
     let compare = |field, text| Predicate::compare(field, Comparison::Equal, text);
@@ -122,7 +132,6 @@ fn only_a_query_that_needs_a_text_has_a_filter() {
         word("ab"),
         not(word("timeout")),
         Predicate::Or(vec![word("timeout"), compare(Field::Severity, "error")]),
-        Predicate::And(vec![word("timeout"), compare(Field::Service, "api")]),
     ] {
         assert!(BodyFilter::of(&predicate).is_none(), "{predicate:?}");
     }

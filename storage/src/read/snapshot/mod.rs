@@ -3,6 +3,7 @@
 mod column_scan;
 mod counts;
 mod progress;
+mod read_log;
 mod read_set;
 mod records;
 mod reuse;
@@ -51,6 +52,7 @@ pub use counts::histogram::{
 pub use counts::templates::{FoundTemplates, TemplateScan};
 pub use counts::usage::StoredSize;
 pub use progress::ScanProgress;
+pub use read_log::ReadLog;
 use read_set::{NewRecords, Origin, ReadSet};
 pub use read_set::{ReusableResult, ReusableResults};
 pub use records::by_id::HeaderProjection;
@@ -133,6 +135,7 @@ pub struct Snapshot {
     deletion_epoch: u64,
     /// While a reusable result is computed: what it has read.
     read_set: Option<Arc<Mutex<ReadSet>>>,
+    pub(crate) read_log: Option<ReadLog>,
     /// The records that reusable results were last checked against.
     new_records: Arc<Mutex<Option<NewRecords>>>,
     /// Data that could not be read at the start.
@@ -228,6 +231,7 @@ impl Snapshot {
             hidden: HiddenRows { tombstones: state.tombstones_of(tenant), filter: None },
             deletion_epoch: state.deletion_epoch,
             read_set: None,
+            read_log: None,
             new_records: Arc::default(),
             damaged: state.damaged_of(tenant),
             unreadable: state.unreadable_of(tenant),

@@ -190,6 +190,10 @@ impl Snapshot {
 
     /// Notes a read of the records between two times that match a predicate.
     pub(super) fn note_times(&self, predicate: &Predicate, range: TimeRange) {
+        if let Some(log) = &self.read_log {
+            log.add(predicate);
+        }
+
         // A set of stored records gets no new member.
         let is_fixed = || predicate.conditions().iter().any(|it| matches!(it, Predicate::Among(_)));
         self.note(|reads| reads.times.extend((!is_fixed()).then_some(range)));
@@ -197,6 +201,9 @@ impl Snapshot {
 
     /// Notes a lookup of some ids.
     pub(super) fn note_ids(&self, terms: &[IdTerm]) {
+        if let Some(log) = &self.read_log {
+            log.add_ids(terms);
+        }
         self.note(|reads| reads.keys.extend(keys_of(terms)));
     }
 

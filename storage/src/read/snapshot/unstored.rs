@@ -32,6 +32,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         hidden: Default::default(),
         deletion_epoch: 0,
         read_set: None,
+        read_log: None,
         new_records: Arc::default(),
         damaged: Vec::new(),
         unreadable: Vec::new(),

@@ -21,13 +21,14 @@ pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitSt
         refuse_flags_of_records(command)?;
     }
 
-    let client = TemporaryServer::start(Purpose::Ask)?.client(None);
+    let server = TemporaryServer::start(Purpose::Ask)?;
+    let client = server.client(None);
     let stdin = FileArguments {
         files: vec!["-".into()],
         file_format: FileFormat::Text,
         ..command.files.clone()
     };
-    Import::new(client.clone(), &stdin, None, true)?.read(None)?;
+    Import::new(&stdin, None, true)?.read(&client, None)?;
 
     if query.makes_table() {
         parameters.extend(aggregate::parameters(command, query));
