@@ -170,6 +170,15 @@ fn a_line_without_a_time_makes_no_silence() {
         "service,kind\nstock,errors\n"
     );
     assert!(stdout_of(&machine.run(&[&["errors"][..], &files].concat())).contains("README"));
+
+    let call = r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"why"}}"#;
+    let answer = stdout_of(&machine.piped(&[&["mcp"][..], &files].concat(), call.into()));
+    assert!(answer.contains("pool exhausted") && !answer.contains("silen"), "{answer}");
+
+    let open = Process::spawn(&mut machine.command(&[&["open"][..], &files].concat()));
+    let link = poll("the link", || open.stdout().strip_suffix('\n').map(str::to_owned));
+    assert!(link.contains("%26to%3D2026-12-01T10%3A19"), "{link}");
+    assert!(open.stderr().contains("1 record in README.txt has no time"), "{}", open.stderr());
 }
 
 #[test]
@@ -220,6 +229,9 @@ fn what_cannot_be_read_is_named() {
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         assert!(text(&output.stderr).contains(message), "{output:?}");
     }
+
+    let counted = machine.piped(&["grep", "--stdin", "| count()"], whole[..whole.len() / 2].into());
+    assert_eq!((counted.status.code(), counted.stdout.len()), (Some(2), 0), "{counted:?}");
 
     let mut command = machine.command(&["errors", "--file", "logs/app.log"]);
     let output = run(command.env("TMPDIR", machine.work.path().join("none")));
@@ -341,8 +353,15 @@ fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
     let printed = poll("two records", || {
         Some(fs::read_to_string(&output).unwrap()).filter(|text| text.lines().count() > 2)
     });
-    tail.kill().unwrap();
     assert!(printed.ends_with("earlier\na\napp\n"), "{printed}");
+
+    // A document that appears later is read too.
+    machine.write("logs/later.json", span.to_string().replace("\"a\"", "\"b\""));
+    let printed = poll("the later span", || {
+        Some(fs::read_to_string(&output).unwrap()).filter(|text| text.lines().count() > 3)
+    });
+    tail.kill().unwrap();
+    assert!(printed.ends_with("earlier\na\napp\nb\n"), "{printed}");
     assert_eq!(text(&finish(&mut tail, "the tail").stderr), "");
 }
 

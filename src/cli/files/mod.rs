@@ -90,14 +90,7 @@ pub(crate) fn closed_range_of_activity(
     now: &Zoned,
     default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
-    let with_own_times = || {
-        let Loaded { server, imported, period, .. } = named()?.loaded()?;
-        let all = server.time_range()?;
-        let ends_in_import = imported.has_records_without_time && period.contains(&all.end?);
-        let end = server.end_before(period.start).filter(|_| ends_in_import)?;
-        Some(TimeRange { end: Some(end), ..all })
-    };
-    match with_own_times() {
+    match named().and_then(Files::range_of_own_times) {
         Some(all) => Ok(filled(time.range(now)?, all)),
         None => closed_range(time, now, default),
     }
@@ -127,7 +120,8 @@ pub(super) fn finish(status: ExitStatus) -> ExitStatus {
         note(&format!("the files have records from {start:.0} to {end:.0}"));
     }
 
-    let is_partial = !loaded.imported.is_whole && !files.flags.allow_partial;
+    let lacks_lines = loaded.imported.has_unreadable || loaded.imported.has_rejected_lines;
+    let is_partial = lacks_lines && !files.flags.allow_partial;
     if is_partial && status != ExitStatus::TimedOut { ExitStatus::Partial } else { status }
 }
 
@@ -158,6 +152,15 @@ impl Files {
     /// Whether the server lacks records that the query cannot match.
     pub(crate) fn has_skipped(&self) -> bool {
         self.loaded().is_some_and(|it| it.imported.has_skipped)
+    }
+
+    /// The range of the records with a time, if records without one stand behind them.
+    pub(crate) fn range_of_own_times(&self) -> Option<TimeRange> {
+        let Loaded { server, imported, period, .. } = self.loaded()?;
+        let all = server.time_range()?;
+        let ends_in_import = imported.has_records_without_time && period.contains(&all.end?);
+        let end = server.end_before(period.start).filter(|_| ends_in_import)?;
+        Some(TimeRange { end: Some(end), ..all })
     }
 
     /// Whether one of them is stdin.

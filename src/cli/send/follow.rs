@@ -88,18 +88,18 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
 }
 
 /// Follows files for the server of `--file`. That ends with this process, so no journal is kept.
-/// `caught_up` gets the followed files once they are read to their present end.
+/// `caught_up` gets the followed files and the counts, once the files are read to their end.
 pub(super) fn run_in_process(
     command: &SendCommand,
     ignored: Vec<PathBuf>,
     client: &Client,
     progress: &ProgressBar,
-    caught_up: impl FnOnce(HashSet<PathBuf>),
+    caught_up: impl FnOnce(HashSet<PathBuf>, &Uploader<'_>),
 ) -> anyhow::Result<()> {
     let mut uploader = Uploader::new(client, progress, command);
-    let mut send = |batch: &PendingBatch| {
+    let send = |batch: &PendingBatch, uploader: &mut Uploader<'_>| {
         progress.inc(batch.body.len() as u64);
-        match upload(command, batch, &mut uploader) {
+        match upload(command, batch, uploader) {
             Err(error) if error.is::<Unreadable>() => note(&format!("{error:#}")),
             sent => sent?,
         }
@@ -114,9 +114,9 @@ pub(super) fn run_in_process(
     // the files that are not followed, and says what is wrong with them.
     follower.tracker.assume_silence();
     follower.outbox.drop_notes();
-    while follower.send_new(&|| now + RECORD_SILENCE, &mut send)? {}
-    caught_up(follower.tracker.followed_paths());
-    follower.run(&|| false, &mut send)
+    while follower.send_new(&|| now + RECORD_SILENCE, &mut |batch| send(batch, &mut uploader))? {}
+    caught_up(follower.tracker.followed_paths(), &uploader);
+    follower.run(&|| false, &mut |batch| send(batch, &mut uploader))
 }
 
 /// How many logs are kept open. Others are opened when they have changed.
@@ -240,6 +240,11 @@ fn read(
     match batch.kind {
         BatchKind::Lines => sink.batch(Batch { head_lines, ..Batch::of_lines(body) }),
         BatchKind::OtlpJson => otlp::send(body, sink),
+        BatchKind::Document => {
+            let metadata = input.path.as_ref().and_then(|path| path.metadata().ok());
+            let file = Input { metadata, ..input.clone() };
+            super::read(command, &file, &ProgressBar::hidden(), sink)
+        }
         BatchKind::Messages => {
             let name = input.name();
             let mut reader = input::decompressed(Box::new(Cursor::new(body.lines)))

@@ -44,8 +44,9 @@ pub(crate) struct Import {
 
 /// What became of the inputs.
 pub(crate) struct Imported {
-    /// Whether no file and no line was refused.
-    pub(crate) is_whole: bool,
+    /// Whether a file could not be read to its end.
+    pub(crate) has_unreadable: bool,
+    pub(crate) has_rejected_lines: bool,
     /// Whether lines were left out that the query cannot match.
     pub(crate) has_skipped: bool,
     pub(crate) has_records_without_time: bool,
@@ -151,15 +152,19 @@ impl Import {
         let bar = progress.bar.clone();
         let outputs = self.outputs.clone();
         std::thread::spawn(move || {
-            let report = |followed| drop(sender.send(followed));
+            let report = |followed, uploader: &Uploader<'_>| {
+                print_notices(&command, uploader, false, &bar);
+                drop(sender.send((followed, uploader.has_records_without_time())));
+            };
             exit_on_error(follow::run_in_process(&command, outputs, &follower, &bar, report));
         });
 
         // The follower leaves out what never grows, such as archives and documents with traces.
-        let followed = caught_up.recv().context("the files cannot be followed")?;
+        let (followed, lacks_times) = caught_up.recv().context("the files cannot be followed")?;
         let has_followed = !followed.is_empty();
         files.retain(|input| input.resolved.as_ref().is_none_or(|path| !followed.contains(path)));
-        let sent = send(&self.command, client, &files, None, &progress.bar)?;
+        let mut sent = send(&self.command, client, &files, None, &progress.bar)?;
+        sent.has_records_without_time |= lacks_times;
         let has_readable =
             has_followed || sent.accepted > 0 || sent.unreadable < self.inputs.len().max(1);
         ensure!(has_readable, "no file could be read");
@@ -192,9 +197,12 @@ impl Import {
     }
 
     fn imported(&self, sent: &Sent) -> Imported {
-        let is_whole = !self.has_unreadable && sent.unreadable == 0 && sent.rejected == 0;
-        let Sent { has_skipped, has_records_without_time, .. } = *sent;
-        Imported { is_whole, has_skipped, has_records_without_time }
+        Imported {
+            has_unreadable: self.has_unreadable || sent.unreadable > 0,
+            has_rejected_lines: sent.rejected > 0,
+            has_skipped: sent.has_skipped,
+            has_records_without_time: sent.has_records_without_time,
+        }
     }
 }
 
@@ -251,11 +259,7 @@ fn send(
         }
     }
 
-    // The notices count records, and the skipped ones would be missing.
-    let notices = if sent.has_skipped { Vec::new() } else { uploader.notices() };
-    for text in notices.into_iter().filter(|_| !command.quiet).chain(uploader.text_notices()) {
-        note_once(progress, &text);
-    }
+    print_notices(command, &uploader, sent.has_skipped, progress);
     let has_records_without_time = uploader.has_records_without_time();
     Ok(Sent {
         accepted: uploader.accepted,
@@ -265,10 +269,29 @@ fn send(
     })
 }
 
-/// Prints a note, unless an earlier pass over the files has.
+/// Prints what the reader and the server had to assume. The counts lack the skipped records.
+fn print_notices(
+    command: &SendCommand,
+    uploader: &Uploader<'_>,
+    has_skipped: bool,
+    progress: &ProgressBar,
+) {
+    let bound = if has_skipped { "at least " } else { "" };
+    for text in uploader.notices().iter().filter(|_| !command.quiet) {
+        note_once(progress, &format!("{bound}{text}"));
+    }
+    for text in uploader.text_notices() {
+        note_once(progress, &text);
+    }
+}
+
+/// Prints a note, unless an earlier pass over the files has. That one may have had other counts.
 fn note_once(progress: &ProgressBar, text: &str) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    if PRINTED.lock().insert(text.to_owned()) {
+    let is_of_count = |character: char| character.is_ascii_digit() || character == ',';
+    let without_count = text.trim_start_matches("at least ").trim_start_matches(is_of_count);
+    let without_count = if without_count.starts_with(' ') { without_count } else { text };
+    if PRINTED.lock().insert(without_count.to_owned()) {
         progress.suspend(|| note(&shown(text)));
     }
 }

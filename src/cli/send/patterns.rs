@@ -24,10 +24,14 @@ pub(super) fn expand(
     }
 
     let mut paths = vec![PathBuf::new()];
-    for component in argument {
+    for (position, component) in argument.iter().enumerate() {
         let name = component.to_string_lossy();
         if !name.contains(WILDCARDS) {
             paths.iter_mut().for_each(|path| path.push(component));
+            continue;
+        }
+        if name == "**" && position + 1 < argument.iter().count() {
+            paths = with_subfolders(paths);
             continue;
         }
         let pattern = Pattern::new(&name).with_context(|| format!("--file {text}"))?;
@@ -45,6 +49,19 @@ pub(super) fn expand(
     paths.retain(|path| path.is_file() || path.is_dir());
     ensure!(!paths.is_empty(), "no file matches {text}");
     Ok(paths)
+}
+
+/// The folders, and those below them. Like `**` of zsh, it enters no hidden folder and no link.
+/// The next part of the pattern lists each folder again, and reports those that it cannot.
+fn with_subfolders(mut folders: Vec<PathBuf>) -> Vec<PathBuf> {
+    let any = Pattern::new("*").expect("the pattern is valid");
+    let mut next = 0;
+    while let Some(folder) = folders.get(next) {
+        let entries = matches_in(folder, &any).unwrap_or_default();
+        folders.extend(entries.into_iter().filter(|path| path.is_dir() && !path.is_symlink()));
+        next += 1;
+    }
+    folders
 }
 
 /// The entries of a folder with a matching name, in order. A wildcard matches no leading dot.
@@ -72,7 +89,8 @@ mod tests {
     fn a_pattern_matches_visible_files_with_any_name() {
         let root = tempfile::tempdir().unwrap();
         let at = |name: &[u8]| root.path().join(OsStr::from_bytes(name));
-        for name in [&b"a/b.log"[..], b"a/caf\xe9.log", b"a/.old.log", b"a/b.txt", b"c/[1].log"] {
+        let logs = [&b"a/b.log"[..], b"a/caf\xe9.log", b"a/.old.log", b"c/[1].log"];
+        for name in logs.into_iter().chain([&b"a/b.txt"[..], b"a/d/e/f.txt", b"a/.git/g.txt"]) {
             std::fs::create_dir_all(at(name).parent().unwrap()).unwrap();
             std::fs::write(at(name), "x").unwrap();
         }
@@ -80,6 +98,8 @@ mod tests {
 
         let found = |pattern: &[u8]| expand(&at(pattern), &mut Vec::new()).unwrap();
         assert_eq!(found(b"*/*.log"), [at(b"a/b.log"), at(b"a/caf\xe9.log"), at(b"c/[1].log")]);
+        assert_eq!(found(b"**/*.txt"), [at(b"a/b.txt"), at(b"a/d/e/f.txt")]);
+        assert_eq!(found(b"a/**/*.txt"), [at(b"a/b.txt"), at(b"a/d/e/f.txt")]);
         assert_eq!(found(b"?/b.txt"), [at(b"a/b.txt")]);
         assert_eq!(found(b"c/[1].log"), [at(b"c/[1].log")]);
     }

@@ -280,10 +280,9 @@ impl<'a> Uploader<'a> {
                         format!("{}: from line {} on: {warning}", self.name, batch.first_line);
                     self.progress.suspend(|| note(&text));
                 }
-                // A follower prints no summary.
-                for (notice, count) in
-                    answer.notices.iter().flatten().filter(|_| !self.command.follow)
-                {
+                // `send --follow` prints no summary.
+                let has_summary = !self.command.follow || self.command.is_in_process;
+                for (notice, count) in answer.notices.iter().flatten().filter(|_| has_summary) {
                     let (counted, files) = self.notices.entry(notice.clone()).or_default();
                     *counted += count;
                     files.insert(self.name.clone());

@@ -1,9 +1,7 @@
 //! A content that is followed: reads what is appended to it, and cuts it into batches of whole
 //! records.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -88,16 +86,9 @@ impl FollowedFile {
         has_passed(duration, self.active, now)
     }
 
-    /// Counts the silence of the file from its last change, and not from when it was found. A file
-    /// that ends as JSON does is taken for whole: programs often save it without a line break.
+    /// Counts the silence of the file from its last change, and not from when it was found.
     pub(super) fn assume_silence(&mut self) {
-        let Some((path, stamp)) = &self.place else { return };
-        let mut last = [0];
-        let read =
-            File::open(path).and_then(|it| it.read_at(&mut last, stamp.bytes.saturating_sub(1)));
-        if read.is_ok() && matches!(last, [b'}' | b']']) {
-            self.active -= LINE_SILENCE;
-        }
+        let Some((_, stamp)) = &self.place else { return };
         self.active = self.active.min(stamp.modified);
         self.is_of_start = true;
     }
@@ -175,7 +166,7 @@ impl FollowedFile {
                 return Ok(true);
             }
         }
-        self.cut_at_end(now, outbox);
+        self.cut_at_end(command, now, outbox);
         Ok(false)
     }
 
@@ -186,9 +177,12 @@ impl FollowedFile {
         now: Timestamp,
         outbox: &mut Outbox,
     ) -> io::Result<bool> {
-        let is_silent = self.is_silent_for(LINE_SILENCE, now);
         let (Some(content), position) = (&mut self.content, &mut self.position) else {
             return Ok(false);
+        };
+        let is_silent = !content.is_compressed && {
+            let last_bytes = content.tail(content.stamp.bytes)?;
+            has_passed(line_silence(command, &last_bytes), self.active, now)
         };
         let head = Head::read(&mut content.reader(), command)?;
         let first = content.read_at(0, RESUME_BYTES)?;
@@ -201,16 +195,22 @@ impl FollowedFile {
             }
             Frames::Lines(Box::new(cutter), kind)
         };
-        let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
         let format = head.format(command.format, false);
-        let may_change = may_change && !matches!(format, Ok(DetectedFormat::Traces(_)));
-        let remedy = if command.is_in_process {
-            "start again to read it"
-        } else {
-            "send it without --follow"
-        };
+
+        // `--file` imports a new document with traces once it is whole.
+        let is_document = matches!(format, Ok(DetectedFormat::Traces(_)));
+        if is_document && command.is_in_process && !self.is_of_start {
+            position.is_skipped = is_silent || content.is_compressed;
+            if position.is_skipped {
+                outbox.push(&position.log, BatchKind::Document, LineBody::default());
+            }
+            return Ok(false);
+        }
+
+        let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
+        let may_change = may_change && !is_document;
         let format = format.and_then(|format| match format {
-            DetectedFormat::Traces(_) => Err(format!("holds traces: {remedy}")),
+            DetectedFormat::Traces(_) => Err("holds traces: send it without --follow".to_owned()),
             other => Ok(other),
         });
         let frames = match format {
@@ -258,7 +258,7 @@ impl FollowedFile {
     }
 
     /// Sends as much as the silence of the file shows to be complete.
-    fn cut_at_end(&mut self, now: Timestamp, outbox: &mut Outbox) {
+    fn cut_at_end(&mut self, command: &SendCommand, now: Timestamp, outbox: &mut Outbox) {
         let is_compressed = self.content.as_ref().is_some_and(|content| content.is_compressed);
         let is_gone = self.place.is_none() && self.is_silent_for(CLOSE_SILENCE, now);
         if is_compressed || is_gone {
@@ -269,7 +269,8 @@ impl FollowedFile {
         let Some(reading) = &self.reading else { return };
         let is_silent_for = |duration| self.is_silent_for(duration, now);
         let is_block = reading.offset.is_multiple_of(BLOCK_BYTES);
-        let line_silence = if is_block { BLOCK_SILENCE } else { LINE_SILENCE };
+        let line_silence =
+            if is_block { BLOCK_SILENCE } else { line_silence(command, &self.position.tail) };
         let cut = match &reading.frames {
             Frames::Lines(cutter, _) if cutter.is_within_line() && is_silent_for(line_silence) => {
                 Cut::All
@@ -327,6 +328,13 @@ impl FollowedFile {
             }
         }
     }
+}
+
+/// The silence after which a file that ends with these bytes is taken for whole. The user of
+/// `--file` is watching, and programs often save JSON without a line break.
+fn line_silence(command: &SendCommand, last_bytes: &[u8]) -> Duration {
+    let ends_as_json = matches!(last_bytes.trim_ascii_end(), [.., b'}' | b']']);
+    if command.is_in_process && ends_as_json { RECORD_SILENCE } else { LINE_SILENCE }
 }
 
 /// Whether so much time has passed. A clock that was set back ends every wait.

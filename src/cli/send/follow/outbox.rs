@@ -35,6 +35,8 @@ pub(super) enum BatchKind {
     OtlpJson,
     /// OTLP as protobuf, or compressed message by message.
     Messages,
+    /// The body is empty, and the whole file is sent. Only `--file` has this; it keeps no journal.
+    Document,
 }
 
 #[derive(Default)]
@@ -53,7 +55,8 @@ impl Outbox {
 
     pub(super) fn push(&mut self, log: &Log, kind: BatchKind, body: LineBody) {
         // The line break behind a line that was sent without it.
-        if kind != BatchKind::Messages && body.lines.trim_ascii().is_empty() {
+        let is_text = matches!(kind, BatchKind::Lines | BatchKind::OtlpJson);
+        if is_text && body.lines.trim_ascii().is_empty() {
             return;
         }
         let LineBody { first_line, is_one_line, .. } = body;

@@ -33,7 +33,7 @@ use super::v1::parameters::CurrentTenant;
 use crate::error::ApiError;
 use crate::state::Web;
 use arguments::Call;
-use tools::{INSTRUCTIONS, TOOLS};
+use tools::{INSTRUCTIONS, OF_FILES, OF_SERVER, TOOLS};
 
 /// A query has at most 32 KiB, and a call has two.
 const REQUEST_BYTES_MAX: usize = 256 << 10;
@@ -84,9 +84,10 @@ struct ToolServer {
 
 impl ServerHandler for ToolServer {
     fn get_info(&self) -> ServerConfig {
+        let source = if self.web.settings().is_of_files { OF_FILES } else { OF_SERVER };
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(Implementation::new("needle", env!("CARGO_PKG_VERSION")))
-            .with_instructions(INSTRUCTIONS)
+            .with_instructions(format!("{INSTRUCTIONS} {source}"))
     }
 
     async fn list_tools(

@@ -4,7 +4,7 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { signIn, type Session } from "../api";
-import { BASE } from "../api/base";
+import { BASE, IS_OF_FILES } from "../api/base";
 import { Logo } from "../design/Icon";
 import { SESSION_KEY } from "./key";
 
@@ -39,10 +39,7 @@ export function SignIn({ offered }: { offered: Session }) {
           needle
         </h1>
         <Provider offered={offered} />
-        <p className="mt-3 text-muted">
-          {offered.oidc_url ? "Or use" : "Sign in with"} a token. To create one, run{" "}
-          <code className="font-mono">needle token create --scope read</code> on the server.
-        </p>
+        <Advice hasProvider={Boolean(offered.oidc_url)} />
         <label htmlFor="token" className="mt-4 block text-sm font-medium">
           Token
         </label>
@@ -71,6 +68,23 @@ export function SignIn({ offered }: { offered: Session }) {
         </button>
       </form>
     </main>
+  );
+}
+
+function Advice({ hasProvider }: { hasProvider: boolean }) {
+  if (IS_OF_FILES) {
+    return (
+      <p className="mt-3 text-muted">
+        Open the link that <code className="font-mono">needle open</code> has printed, or enter the
+        token from that link.
+      </p>
+    );
+  }
+  return (
+    <p className="mt-3 text-muted">
+      {hasProvider ? "Or use" : "Sign in with"} a token. To create one, run{" "}
+      <code className="font-mono">needle token create --scope read</code> on the server.
+    </p>
   );
 }
 

@@ -1,6 +1,6 @@
 // The same answer as a link, a command and a request.
 
-import { absolute } from "../api/base";
+import { absolute, IS_OF_FILES } from "../api/base";
 import { aggregateAddress, journeyAddress, searchAddress } from "../api";
 import { client } from "../api/client";
 import { planning, sidesOf } from "../compare/plan";
@@ -12,6 +12,8 @@ import type { Scope } from "../scope/ScopeProvider";
 type Shared = Pick<Scope, "q" | "query" | "range" | "times" | "zone" | "asOf" | "hasAutoStep">;
 
 export function shareChoices(path: string, search: URLSearchParams, scope: Shared): CopyChoice[] {
+  // The command and the request would ask another server, which does not have the files.
+  if (IS_OF_FILES) return links(path, search, scope);
   const [, page = "", name = ""] = path.split("/");
   return [
     ...links(path, search, scope),

@@ -28,7 +28,9 @@ pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitSt
         file_format: FileFormat::Text,
         ..command.files.clone()
     };
-    Import::new(&stdin, None, true)?.read(&client, None)?;
+    if Import::new(&stdin, None, true)?.read(&client, None)?.has_unreadable {
+        return Ok(ExitStatus::Partial);
+    }
 
     if query.makes_table() {
         parameters.extend(aggregate::parameters(command, query));
