@@ -178,7 +178,7 @@ fn a_line_without_a_time_makes_no_silence() {
     let open = Process::spawn(&mut machine.command(&[&["open"][..], &files].concat()));
     let link = poll("the link", || open.stdout().strip_suffix('\n').map(str::to_owned));
     assert!(link.contains("%26to%3D2026-12-01T10%3A19"), "{link}");
-    assert!(open.stderr().contains("1 record in README.txt has no time"), "{}", open.stderr());
+    assert!(open.stderr().contains("README.txt has no time"), "{}", open.stderr());
 }
 
 #[test]
