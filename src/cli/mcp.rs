@@ -47,7 +47,7 @@ pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
         for line in std::io::stdin().lock().split(b'\n') {
             let line = line.context("cannot read stdin")?;
             let message = match serde_json::from_slice::<Value>(&line) {
-                Ok(message) if is_message(&message) => with_end_of_files(message),
+                Ok(message) if is_message(&message) => message,
                 Ok(other) => {
                     let problem = "a line must be one object with `jsonrpc` and `method`";
                     print(&failure(&other["id"], INVALID_REQUEST, problem));
@@ -79,20 +79,6 @@ pub(crate) fn run(command: &McpCommand) -> anyhow::Result<ExitStatus> {
 fn is_message(value: &Value) -> bool {
     let has = |name| value.get(name).is_some();
     has("jsonrpc") && ["method", "result", "error"].into_iter().any(has)
-}
-
-/// Gives the tool `why` the end that `needle why --file` takes, if the call names no range.
-fn with_end_of_files(mut message: Value) -> Value {
-    let arguments = &message["params"]["arguments"];
-    let has_range = !arguments["since"].is_null() || !arguments["until"].is_null();
-    let is_open = arguments.is_null() || arguments.is_object() && !has_range;
-    let end = super::files::named()
-        .filter(|_| message["params"]["name"] == "why" && is_open)
-        .and_then(|files| files.range_of_own_times()?.end);
-    if let Some(end) = end {
-        message["params"]["arguments"]["until"] = end.to_string().into();
-    }
-    message
 }
 
 /// The answer to a request. Other messages have none.

@@ -171,13 +171,23 @@ fn a_line_without_a_time_makes_no_silence() {
     );
     assert!(stdout_of(&machine.run(&[&["errors"][..], &files].concat())).contains("README"));
 
-    let call = r#"{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"why"}}"#;
-    let answer = stdout_of(&machine.piped(&[&["mcp"][..], &files].concat(), call.into()));
-    assert!(answer.contains("pool exhausted") && !answer.contains("silen"), "{answer}");
+    for arguments in [serde_json::json!({}), serde_json::json!({"since": "2026-12-01T10:10:00Z"})] {
+        let call = serde_json::json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+            "params": {"name": "why", "arguments": arguments}});
+        let answer = machine.piped(&[&["mcp"][..], &files].concat(), call.to_string().into());
+        let answer = stdout_of(&answer);
+        assert!(answer.contains("pool exhausted") && !answer.contains("silen"), "{answer}");
+    }
 
+    // The Overview asks without a range.
     let open = Process::spawn(&mut machine.command(&[&["open"][..], &files].concat()));
     let link = poll("the link", || open.stdout().strip_suffix('\n').map(str::to_owned));
-    assert!(link.contains("%26to%3D2026-12-01T10%3A19"), "{link}");
+    let (base, parameters) = link.split_once("/enter?token=").unwrap();
+    let bearer = format!("Bearer {}", parameters.split('&').next().unwrap());
+    let address = format!("{base}/api/v1/why");
+    let answer = request_with("GET", &address, &[("authorization", &bearer)]).expect(200);
+    let answer = answer["causes"].to_string();
+    assert!(answer.contains("pool exhausted") && !answer.contains("silen"), "{answer}");
     assert!(open.stderr().contains("README.txt has no time"), "{}", open.stderr());
 }
 
@@ -345,8 +355,17 @@ fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
     machine.write("logs/trace.json", serde_json::to_string_pretty(&span).unwrap());
     machine.write("logs/app.log", r#"{"time":"2026-07-01T06:00:01Z","msg":"paid"}"#);
     let output = machine.write("logs/out.txt", "2026-07-01T06:00:02Z INFO earlier\n");
-    let mut command =
-        machine.command(&["tail", "-n", "5", "--fields", "service", "--file", "logs"]);
+    let mut command = machine.command(&[
+        "tail",
+        "-n",
+        "5",
+        "--fields",
+        "service",
+        "--file",
+        "logs",
+        "--timeout",
+        "2m",
+    ]);
     command.stdout(File::options().append(true).open(&output).unwrap()).stderr(Stdio::piped());
     let mut tail = command.spawn().unwrap();
 
@@ -355,14 +374,23 @@ fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
     });
     assert!(printed.ends_with("earlier\na\napp\n"), "{printed}");
 
-    // A document that appears later is read too.
-    machine.write("logs/later.json", span.to_string().replace("\"a\"", "\"b\""));
+    // A later document is read too, even if its writer pauses and renames it.
+    let later = span.to_string().replace("\"a\"", "\"b\"");
+    let (begin, rest) = later.split_at(later.len() - 1);
+    let unfinished = machine.write("logs/later.json.tmp", begin);
+    let mut notes = std::io::BufReader::new(tail.stderr.take().unwrap());
+    let mut note = String::new();
+    std::io::BufRead::read_line(&mut notes, &mut note).unwrap();
+    assert!(note.ends_with("waiting for the rest\n"), "{note}");
+    append(&unfinished, rest);
+    fs::rename(&unfinished, unfinished.with_extension("")).unwrap();
     let printed = poll("the later span", || {
         Some(fs::read_to_string(&output).unwrap()).filter(|text| text.lines().count() > 3)
     });
     tail.kill().unwrap();
     assert!(printed.ends_with("earlier\na\napp\nb\n"), "{printed}");
-    assert_eq!(text(&finish(&mut tail, "the tail").stderr), "");
+    tail.wait().unwrap();
+    assert_eq!(std::io::read_to_string(notes).unwrap(), "");
 }
 
 #[test]

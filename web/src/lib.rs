@@ -23,7 +23,7 @@ pub use api::{openapi_json, record_json};
 pub use error::deny;
 pub use identity::{AUDIT_TARGET, AuditEvent, Identity, Role};
 pub use metrics::WebMetrics;
-pub use settings::{SettingsError, WebSettings};
+pub use settings::{ServedFiles, SettingsError, WebSettings};
 pub use state::Web;
 pub use status::{
     DiskSpace, Listener, Protocol, RefusedSender, Retention, StatusAnswer, StatusSource,

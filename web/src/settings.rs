@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use needle_query::model::UnixNanos;
+
 /// Limits and timeouts of queries.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -18,10 +20,23 @@ pub struct WebSettings {
     pub query_timeout_ms: u64,
     /// Largest timeout of queries in milliseconds. Longer ones are reduced to it.
     pub query_timeout_max_ms: u64,
-    /// Whether the server has only the files of a command. The tools for assistants then read all
+    /// Set if the server has only the files of a command. The tools for assistants then read all
     /// time by default, and link to no page.
     #[serde(skip)]
-    pub is_of_files: bool,
+    pub files: Option<ServedFiles>,
+}
+
+/// What only the command knows about the files that its server has.
+#[derive(Clone, Copy, Debug, Eq)]
+pub struct ServedFiles {
+    /// Returns the end of their activity. Behind it, `why` would find every service silent.
+    pub end: fn() -> Option<UnixNanos>,
+}
+
+impl PartialEq for ServedFiles {
+    fn eq(&self, other: &ServedFiles) -> bool {
+        std::ptr::fn_addr_eq(self.end, other.end)
+    }
 }
 
 impl Default for WebSettings {
@@ -33,8 +48,15 @@ impl Default for WebSettings {
             tail_heartbeat_ms: 15_000,
             query_timeout_ms: 30_000,
             query_timeout_max_ms: 300_000,
-            is_of_files: false,
+            files: None,
         }
+    }
+}
+
+impl WebSettings {
+    /// The end of the activity in the files of a command, if it lies behind `start`.
+    pub(crate) fn end_of_files(&self, start: Option<UnixNanos>) -> Option<UnixNanos> {
+        (self.files?.end)().filter(|end| start.is_none_or(|start| start < *end))
     }
 }
 

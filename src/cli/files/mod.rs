@@ -16,6 +16,7 @@ use anyhow::anyhow;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use needle_ingest::BodyFilter;
 use needle_query::Query;
+use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Field, Predicate};
 
 use super::arguments::{FileArguments, TimeArguments, TimeRange};
@@ -96,6 +97,13 @@ pub(crate) fn closed_range_of_activity(
     }
 }
 
+/// The end of that range, for the UI and for assistants.
+fn end_of_activity() -> Option<UnixNanos> {
+    let files = named()?;
+    let range = files.range_of_own_times().or_else(|| files.loaded()?.server.time_range())?;
+    Some(UnixNanos(range.end?.as_nanosecond().try_into().ok()?))
+}
+
 /// A range with the ends of `all` where it has none. It is never empty.
 fn filled(given: TimeRange, all: TimeRange) -> TimeRange {
     let shortest = SignedDuration::from_nanos(1);
@@ -155,7 +163,7 @@ impl Files {
     }
 
     /// The range of the records with a time, if records without one stand behind them.
-    pub(crate) fn range_of_own_times(&self) -> Option<TimeRange> {
+    fn range_of_own_times(&self) -> Option<TimeRange> {
         let Loaded { server, imported, period, .. } = self.loaded()?;
         let all = server.time_range()?;
         let ends_in_import = imported.has_records_without_time && period.contains(&all.end?);

@@ -201,7 +201,7 @@ fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
 
     // Nobody else waits for this server, and the user can press Ctrl-C.
     let web = &mut settings.web;
-    web.is_of_files = true;
+    web.files = Some(needle_web::ServedFiles { end: super::end_of_activity });
     web.query_timeout_max_ms = 3_600_000;
     web.query_timeout_ms = web.query_timeout_max_ms;
 

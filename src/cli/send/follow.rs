@@ -6,6 +6,7 @@
 //! keys again, and the server stores them once.
 
 mod content;
+mod documents;
 mod followed_file;
 mod journal;
 mod listing;
@@ -30,7 +31,7 @@ use super::super::output::plural;
 use super::detect::{self, DetectedFormat};
 use super::input::{self, Input, Unreadable};
 use super::upload::Uploader;
-use super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf};
+use super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf, read_from};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal::note;
 use followed_file::RECORD_SILENCE;
@@ -240,11 +241,7 @@ fn read(
     match batch.kind {
         BatchKind::Lines => sink.batch(Batch { head_lines, ..Batch::of_lines(body) }),
         BatchKind::OtlpJson => otlp::send(body, sink),
-        BatchKind::Document => {
-            let metadata = input.path.as_ref().and_then(|path| path.metadata().ok());
-            let file = Input { metadata, ..input.clone() };
-            super::read(command, &file, &ProgressBar::hidden(), sink)
-        }
+        BatchKind::Documents => read_from(command, input, Box::new(Cursor::new(body.lines)), sink),
         BatchKind::Messages => {
             let name = input.name();
             let mut reader = input::decompressed(Box::new(Cursor::new(body.lines)))

@@ -392,7 +392,16 @@ fn read(
     progress: &ProgressBar,
     sink: &mut dyn Sink,
 ) -> anyhow::Result<()> {
-    let mut reader = input.open(progress)?;
+    read_from(command, input, input.open(progress)?, sink)
+}
+
+/// The same for an input that is open.
+fn read_from(
+    command: &SendCommand,
+    input: &Input,
+    mut reader: input::Reader,
+    sink: &mut dyn Sink,
+) -> anyhow::Result<()> {
     let (format, head) = detect::format(command, input, &mut reader)?;
     let name = input.name();
     let pace = match input.is_file() {

@@ -5,18 +5,14 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use clap::Args;
-use jiff::{SignedDuration, Timestamp};
 
 use super::id_within;
-use crate::cli::arguments::{FileArguments, ServerArguments, TimeRange, parse_zone};
+use crate::cli::arguments::{FileArguments, ServerArguments, parse_zone};
 use crate::cli::client::{Client, path_segment};
-use crate::cli::files::{self, Files};
+use crate::cli::files;
 use crate::exit::ExitStatus;
 use crate::shutdown;
 use crate::terminal::{Color, Output, note, visible};
-
-/// Files whose last record is older are not expected to grow.
-const OLD_AFTER: SignedDuration = SignedDuration::from_mins(10);
 
 /// Open the journey of an id in the browser, or the UI on files
 #[derive(Debug, Args)]
@@ -59,28 +55,13 @@ pub(crate) fn run(command: &OpenCommand) -> anyhow::Result<ExitStatus> {
     let page = match id {
         Some(id) => format!("journey/{}", path_segment(id)),
         None if files.has_stdin() => "live".to_owned(),
-        None => explore_page(files),
+        None => "explore".to_owned(),
     };
     let (link, redirect) = files.link_and_redirect(&page)?;
     show(&link, &redirect)?;
     note("serving the files at this address; Ctrl-C stops");
     _ = interrupted.recv_timeout(command.server.timeout.unwrap_or(Duration::MAX));
     Ok(ExitStatus::Found)
-}
-
-/// Explore with all records. Old files end at their last record with a time: the services would
-/// seem silent until the import, where the records without one stand.
-fn explore_page(files: &Files) -> String {
-    let is_old = |end: &Timestamp| end.duration_until(Timestamp::now()) > OLD_AFTER;
-    match files.range_of_own_times() {
-        Some(TimeRange { start: Some(start), end: Some(end) }) if is_old(&end) => {
-            // The UI keeps times in milliseconds.
-            let end = end + SignedDuration::from_millis(1);
-            note(&format!("the UI ends at {end:.0}; widen its time range for later records"));
-            format!("explore?from={start:.3}&to={end:.3}")
-        }
-        _ => "explore".to_owned(),
-    }
 }
 
 /// Prints an address. `opened` is what the browser gets for it.

@@ -12,6 +12,7 @@ use super::super::detect::{DetectedFormat, Head};
 use super::super::splitter::Place;
 use super::super::{BATCH_BYTES, LineBody, SendCommand, input, lines, protobuf};
 use super::content::Content;
+use super::documents::Documents;
 use super::outbox::{BatchKind, Outbox};
 use super::position::{Position, Stamp};
 
@@ -58,6 +59,7 @@ enum Frames {
     Lines(Box<BodyCutter>, BatchKind),
     /// The bytes behind the last whole message.
     Messages(Vec<u8>),
+    Documents(Documents),
 }
 
 /// How much of what was read is sent.
@@ -196,26 +198,20 @@ impl FollowedFile {
             Frames::Lines(Box::new(cutter), kind)
         };
         let format = head.format(command.format, false);
-
-        // `--file` imports a new document with traces once it is whole.
         let is_document = matches!(format, Ok(DetectedFormat::Traces(_)));
-        if is_document && command.is_in_process && !self.is_of_start {
-            position.is_skipped = is_silent || content.is_compressed;
-            if position.is_skipped {
-                outbox.push(&position.log, BatchKind::Document, LineBody::default());
-            }
-            return Ok(false);
-        }
-
         let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
         let may_change = may_change && !is_document;
-        let format = format.and_then(|format| match format {
-            DetectedFormat::Traces(_) => Err("holds traces: send it without --follow".to_owned()),
-            other => Ok(other),
+
+        // `--file` imports the documents that it finds at its start, and follows later ones.
+        let follows_documents = command.is_in_process && !self.is_of_start;
+        let format = format.and_then(|format| match is_document && !follows_documents {
+            true => Err("holds traces: send it without --follow".to_owned()),
+            false => Ok(format),
         });
         let frames = match format {
             _ if input::has_compressed_messages(&first) => Frames::Messages(Vec::new()),
             Ok(DetectedFormat::OtlpProtobuf) => Frames::Messages(Vec::new()),
+            Ok(DetectedFormat::Traces(_)) => Frames::Documents(Documents::default()),
             Ok(DetectedFormat::OtlpJson) => lines(BatchKind::OtlpJson),
             _ if may_change && position.offset == 0 => return Ok(false),
             Ok(_) => lines(BatchKind::Lines),
@@ -253,6 +249,7 @@ impl FollowedFile {
         match &mut reading.frames {
             Frames::Lines(cutter, _) => cutter.push(&bytes),
             Frames::Messages(rest) => rest.extend_from_slice(&bytes),
+            Frames::Documents(documents) => documents.push(&bytes),
         }
         Ok(bytes.len() == BATCH_BYTES)
     }
@@ -289,6 +286,7 @@ impl FollowedFile {
         self.position.is_complete = match &reading.frames {
             Frames::Lines(cutter, _) => !cutter.has_lines() && !cutter.is_within_line(),
             Frames::Messages(rest) => rest.is_empty(),
+            Frames::Documents(_) => cut == Cut::Lines,
         };
     }
 
@@ -324,6 +322,16 @@ impl FollowedFile {
                 } else if !lines.is_empty() {
                     let body = LineBody { lines, first_line: 1, ..LineBody::default() };
                     outbox.push(&position.log, BatchKind::Messages, body);
+                }
+            }
+            Frames::Documents(_) if matches!(cut, Cut::Batches | Cut::Records) => {}
+            Frames::Documents(documents) => {
+                let lines = documents.take_whole();
+                position.offset += lines.len() as u64;
+                let body = LineBody { lines, first_line: 1, ..LineBody::default() };
+                outbox.push(&position.log, BatchKind::Documents, body);
+                if let Some(problem) = documents.problem() {
+                    outbox.say(format!("{name}: {problem}"));
                 }
             }
         }

@@ -35,8 +35,8 @@ pub(super) enum BatchKind {
     OtlpJson,
     /// OTLP as protobuf, or compressed message by message.
     Messages,
-    /// The body is empty, and the whole file is sent. Only `--file` has this; it keeps no journal.
-    Document,
+    /// Zipkin or Jaeger JSON. Only `--file` follows these, so no journal has them.
+    Documents,
 }
 
 #[derive(Default)]
@@ -55,8 +55,7 @@ impl Outbox {
 
     pub(super) fn push(&mut self, log: &Log, kind: BatchKind, body: LineBody) {
         // The line break behind a line that was sent without it.
-        let is_text = matches!(kind, BatchKind::Lines | BatchKind::OtlpJson);
-        if is_text && body.lines.trim_ascii().is_empty() {
+        if kind != BatchKind::Messages && body.lines.trim_ascii().is_empty() {
             return;
         }
         let LineBody { first_line, is_one_line, .. } = body;

@@ -82,11 +82,12 @@ impl Call {
         let mut call = Call { web, tenant, query, start: None, end: None, limit, texts, now };
         (call.start, call.end) = (call.time("since")?, call.time("until")?);
         let reads_all =
-            call.web.settings().is_of_files || !certain_ids(call.query.text()).is_empty();
+            call.web.settings().files.is_some() || !certain_ids(call.query.text()).is_empty();
         if call.text("since").is_none() && !reads_all {
             call.start = Some(call.end.unwrap_or(now).saturating_add_signed(-RANGE_DEFAULT_NS));
         }
-        call.end = call.end.or(call.start.map(|_| now));
+        let ends_now = call.start.is_some() && call.web.settings().files.is_none();
+        call.end = call.end.or(ends_now.then_some(now));
         if call.start.zip(call.end).is_some_and(|(start, end)| start > end) {
             return refused("since is after until: swap them".to_owned());
         }
@@ -142,7 +143,7 @@ impl Call {
 
     /// An empty answer with a link, which is relative to the UI.
     pub(super) fn linking_to(&self, link: &str) -> Text {
-        match self.web.settings().is_of_files {
+        match self.web.settings().files.is_some() {
             true => Text::new("", ""),
             false => Text::new(self.web.external_url(), link),
         }

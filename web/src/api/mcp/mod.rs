@@ -84,7 +84,7 @@ struct ToolServer {
 
 impl ServerHandler for ToolServer {
     fn get_info(&self) -> ServerConfig {
-        let source = if self.web.settings().is_of_files { OF_FILES } else { OF_SERVER };
+        let source = if self.web.settings().files.is_some() { OF_FILES } else { OF_SERVER };
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(Implementation::new("needle", env!("CARGO_PKG_VERSION")))
             .with_instructions(format!("{INSTRUCTIONS} {source}"))

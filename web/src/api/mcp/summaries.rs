@@ -20,7 +20,7 @@ pub(super) async fn why(call: Call) -> Result<String, ApiError> {
     let request = WhyRequest {
         query: call.query.clone(),
         start: call.start,
-        end: call.end,
+        end: call.end.or_else(|| call.web.settings().end_of_files(call.start)),
         baseline_start: call.time("baseline_since")?,
         baseline_end: call.time("baseline_until")?,
     };

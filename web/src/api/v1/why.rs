@@ -34,6 +34,7 @@ pub(crate) async fn why(
     InRange(call, parameters): InRange<WhyParameters>,
 ) -> Result<Response, ApiError> {
     let query::Scope { query, start, end } = call.scope("why", parameters.q.as_deref()).await?;
+    let end = end.or_else(|| call.web.settings().end_of_files(start));
     let baseline_start = point("baseline_start", parameters.baseline_start)?;
     let baseline_end = point("baseline_end", parameters.baseline_end)?;
     let request = query::WhyRequest { query, start, end, baseline_start, baseline_end };
