@@ -88,14 +88,21 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     Ok(ExitStatus::Found)
 }
 
+/// The state of a follower that has read its files to their present end.
+pub(super) struct CaughtUp {
+    pub(super) followed: HashSet<PathBuf>,
+    /// What it never reads, such as archives.
+    pub(super) skipped: Vec<Input>,
+}
+
 /// Follows files for the server of `--file`. That ends with this process, so no journal is kept.
-/// `caught_up` gets the followed files and the counts, once the files are read to their end.
+/// `caught_up` gets the state and the counts, once the files are read to their present end.
 pub(super) fn run_in_process(
     command: &SendCommand,
     ignored: Vec<PathBuf>,
     client: &Client,
     progress: &ProgressBar,
-    caught_up: impl FnOnce(HashSet<PathBuf>, &Uploader<'_>),
+    caught_up: impl FnOnce(CaughtUp, &Uploader<'_>),
 ) -> anyhow::Result<()> {
     let mut uploader = Uploader::new(client, progress, command);
     let send = |batch: &PendingBatch, uploader: &mut Uploader<'_>| {
@@ -116,7 +123,8 @@ pub(super) fn run_in_process(
     follower.tracker.assume_silence();
     follower.outbox.drop_notes();
     while follower.send_new(&|| now + RECORD_SILENCE, &mut |batch| send(batch, &mut uploader))? {}
-    caught_up(follower.tracker.followed_paths(), &uploader);
+    let followed = follower.tracker.followed_paths();
+    caught_up(CaughtUp { followed, skipped: follower.tracker.skipped_inputs() }, &uploader);
     follower.run(&|| false, &mut |batch| send(batch, &mut uploader))
 }
 

@@ -1,6 +1,6 @@
 //! Sends the files of `--file` to the server of this process, as `needle send` would.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::{File, Metadata};
 use std::io::IsTerminal as _;
 use std::ops::RangeInclusive;
@@ -152,17 +152,23 @@ impl Import {
         let bar = progress.bar.clone();
         let outputs = self.outputs.clone();
         std::thread::spawn(move || {
-            let report = |followed, uploader: &Uploader<'_>| {
+            let report = |state, uploader: &Uploader<'_>| {
                 print_notices(&command, uploader, false, &bar);
-                drop(sender.send((followed, uploader.has_records_without_time())));
+                drop(sender.send((state, uploader.has_records_without_time())));
             };
             exit_on_error(follow::run_in_process(&command, outputs, &follower, &bar, report));
         });
 
-        // The follower leaves out what never grows, such as archives and documents with traces.
-        let (followed, lacks_times) = caught_up.recv().context("the files cannot be followed")?;
+        // The follower leaves out what never grows, such as archives. It has listed the files
+        // again, and some may be new or renamed since the first list.
+        let (state, lacks_times) = caught_up.recv().context("the files cannot be followed")?;
+        let follow::CaughtUp { followed, mut skipped } = state;
+        let listed: HashSet<_> = files.iter().map(|input| input.resolved.clone()).collect();
+        skipped.retain(|input| !listed.contains(&input.resolved));
         let has_followed = !followed.is_empty();
-        files.retain(|input| input.resolved.as_ref().is_none_or(|path| !followed.contains(path)));
+        let is_left = |path: &PathBuf| !followed.contains(path) && path.exists();
+        files.retain(|input| input.resolved.as_ref().is_none_or(is_left));
+        files.append(&mut skipped);
         let mut sent = send(&self.command, client, &files, None, &progress.bar)?;
         sent.has_records_without_time |= lacks_times;
         let has_readable =

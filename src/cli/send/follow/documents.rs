@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 
 /// A follower keeps no more of a file in memory. An import has no such limit.
-const BYTES_MAX: usize = 64 << 20;
+pub(super) const BYTES_MAX: usize = 64 << 20;
 
 /// The bytes behind the last whole document.
 #[derive(Default)]

@@ -12,7 +12,7 @@ use super::super::detect::{DetectedFormat, Head};
 use super::super::splitter::Place;
 use super::super::{BATCH_BYTES, LineBody, SendCommand, input, lines, protobuf};
 use super::content::Content;
-use super::documents::Documents;
+use super::documents::{self, Documents};
 use super::outbox::{BatchKind, Outbox};
 use super::position::{Position, Stamp};
 
@@ -202,8 +202,10 @@ impl FollowedFile {
         let may_change = !head.tells_enough() && !is_silent && !content.is_compressed;
         let may_change = may_change && !is_document;
 
-        // `--file` imports the documents that it finds at its start, and follows later ones.
-        let follows_documents = command.is_in_process && !self.is_of_start;
+        // `--file` follows documents, but imports those of its start that may be too large.
+        let may_be_large =
+            content.is_compressed || content.stamp.bytes > documents::BYTES_MAX as u64;
+        let follows_documents = command.is_in_process && !(self.is_of_start && may_be_large);
         let format = format.and_then(|format| match is_document && !follows_documents {
             true => Err("holds traces: send it without --follow".to_owned()),
             false => Ok(format),

@@ -23,6 +23,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::super::detect::Head;
+use super::super::input::Input;
 use super::super::{SendCommand, input};
 use super::content::{Content, begin_alike};
 use super::followed_file::{CLOSE_SILENCE, FollowedFile, LINE_SILENCE, has_passed};
@@ -137,6 +138,17 @@ impl<'a> Tracker<'a> {
     pub(super) fn followed_paths(&self) -> HashSet<PathBuf> {
         let sent = self.files.iter().filter(|file| !file.position.is_skipped);
         sent.filter_map(|file| Some(file.place.as_ref()?.0.clone())).collect()
+    }
+
+    /// The files that are known and not followed, under their present names.
+    pub(super) fn skipped_inputs(&self) -> Vec<Input> {
+        let input = |file: &FollowedFile| {
+            let path = file.place.as_ref()?.0.clone();
+            let metadata = Some(path.metadata().ok()?);
+            let (resolved, path) = (Some(path.clone()), Some(path));
+            Some(Input { path, resolved, metadata, ..file.position.log.input() })
+        };
+        self.files.iter().filter(|file| file.position.is_skipped).filter_map(input).collect()
     }
 
     /// Counts the silence of each file from its last change.
