@@ -394,6 +394,30 @@ fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
 }
 
 #[test]
+fn a_tail_reads_each_archive_once_under_any_name() {
+    let machine = Machine::new();
+    let line = |text: &str| format!("2026-07-01T06:00:00Z INFO {text}\n");
+    let newer = machine.write("logs/app.log.1", line("one"));
+    let older = machine.write("logs/app.log.2.gz", gzip(&line("two")));
+    let outside = machine.write("app.log.9.gz", gzip(&line("nine")));
+    machine.write("logs/app.log", line("zero"));
+    let tail = ["tail", "-n", "9", "--fields", "message", "--file", "logs"];
+    let tail = Process::spawn(&mut machine.command(&tail));
+    poll("the first lines", || (tail.stdout().lines().count() >= 3).then_some(()));
+
+    let logs = machine.work.path().join("logs");
+    fs::rename(older, logs.join("app.log.3.gz")).unwrap();
+    fs::rename(newer, logs.join("app.log.2")).unwrap();
+    fs::rename(outside, logs.join("app.log.9.gz")).unwrap();
+    poll("the old archive", || tail.stdout().contains("nine").then_some(()));
+    append(&logs.join("app.log"), &line("last"));
+    let printed = poll("the last line", || Some(tail.stdout()).filter(|it| it.contains("last")));
+    let mut messages = Vec::from_iter(printed.lines());
+    messages.sort_unstable();
+    assert_eq!(messages, ["last", "nine", "one", "two", "zero"]);
+}
+
+#[test]
 fn a_tail_prints_each_line_of_a_pipe_and_ends_with_it() {
     let machine = Machine::new();
     let input = lines(Form::Json, 0..15_000);

@@ -8,6 +8,7 @@
 mod content;
 mod documents;
 mod followed_file;
+mod in_process;
 mod journal;
 mod listing;
 mod outbox;
@@ -16,9 +17,7 @@ mod rotation;
 mod successor;
 mod tracker;
 
-use std::collections::HashSet;
 use std::io::Cursor;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -34,8 +33,8 @@ use super::upload::Uploader;
 use super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf, read_from};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::terminal::note;
-use followed_file::RECORD_SILENCE;
-use journal::{Journal, State};
+pub(super) use in_process::run_in_process;
+use journal::Journal;
 use outbox::{BatchKind, Outbox, PendingBatch};
 use tracker::Tracker;
 
@@ -86,46 +85,6 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     }
     follower.run(&|| client.is_overdue() || is_terminated.load(Ordering::Relaxed), &mut send)?;
     Ok(ExitStatus::Found)
-}
-
-/// The state of a follower that has read its files to their present end.
-pub(super) struct CaughtUp {
-    pub(super) followed: HashSet<PathBuf>,
-    /// What it never reads, such as archives.
-    pub(super) skipped: Vec<Input>,
-}
-
-/// Follows files for the server of `--file`. That ends with this process, so no journal is kept.
-/// `caught_up` gets the state and the counts, once the files are read to their present end.
-pub(super) fn run_in_process(
-    command: &SendCommand,
-    ignored: Vec<PathBuf>,
-    client: &Client,
-    progress: &ProgressBar,
-    caught_up: impl FnOnce(CaughtUp, &Uploader<'_>),
-) -> anyhow::Result<()> {
-    let mut uploader = Uploader::new(client, progress, command);
-    let send = |batch: &PendingBatch, uploader: &mut Uploader<'_>| {
-        progress.inc(batch.body.len() as u64);
-        match upload(command, batch, uploader) {
-            Err(error) if error.is::<Unreadable>() => note(&format!("{error:#}")),
-            sent => sent?,
-        }
-        Ok(())
-    };
-    let now = Timestamp::now();
-    let tracker = Tracker::new(command, State::default(), ignored, open_files_max(), now);
-    let mut follower = Follower { tracker, journal: None, outbox: Outbox::default() };
-    follower.search(now);
-
-    // The user must not wait for the silence that shows a record to be complete. The caller reads
-    // the files that are not followed, and says what is wrong with them.
-    follower.tracker.assume_silence();
-    follower.outbox.drop_notes();
-    while follower.send_new(&|| now + RECORD_SILENCE, &mut |batch| send(batch, &mut uploader))? {}
-    let followed = follower.tracker.followed_paths();
-    caught_up(CaughtUp { followed, skipped: follower.tracker.skipped_inputs() }, &uploader);
-    follower.run(&|| false, &mut |batch| send(batch, &mut uploader))
 }
 
 /// How many logs are kept open. Others are opened when they have changed.

@@ -1,6 +1,5 @@
 //! Sends the files of `--file` to the server of this process, as `needle send` would.
 
-use std::collections::{BTreeSet, HashSet};
 use std::fs::{File, Metadata};
 use std::io::IsTerminal as _;
 use std::ops::RangeInclusive;
@@ -13,12 +12,11 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use needle_ingest::BodyFilter;
-use parking_lot::Mutex;
 
-use super::candidates::{Candidates, Skipping, TooManyCandidates};
-use super::input::{self, Input, Unreadable};
-use super::upload::Uploader;
-use super::{BATCH_BYTES, SendCommand, follow, patterns, progress, read};
+use super::candidates::{Skipping, TooManyCandidates};
+use super::input::{self, Input};
+use super::pass::{Sent, send};
+use super::{BATCH_BYTES, SendCommand, follow, patterns, progress};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
 use crate::cli::output::shown;
@@ -133,7 +131,7 @@ impl Import {
     ) -> anyhow::Result<Imported> {
         ensure!(!self.inputs.is_empty(), "--file names no file: the folder has none to read");
         let progress = DelayedProgress::start(&self.command, &self.inputs);
-        let sent = send(&self.command, client, &self.inputs, skipping, &progress.bar)?;
+        let sent = send(&self.command, client, self.inputs.clone(), skipping, &progress.bar)?;
         ensure!(sent.accepted > 0 || sent.unreadable < self.inputs.len(), "no file could be read");
         Ok(self.imported(&sent))
     }
@@ -152,25 +150,12 @@ impl Import {
         let bar = progress.bar.clone();
         let outputs = self.outputs.clone();
         std::thread::spawn(move || {
-            let report = |state, uploader: &Uploader<'_>| {
-                print_notices(&command, uploader, false, &bar);
-                drop(sender.send((state, uploader.has_records_without_time())));
-            };
-            exit_on_error(follow::run_in_process(&command, outputs, &follower, &bar, report));
+            let report = |sent, has_followed| drop(sender.send((sent, has_followed)));
+            let inputs = (files, outputs);
+            exit_on_error(follow::run_in_process(&command, inputs, &follower, &bar, report));
         });
 
-        // The follower leaves out what never grows, such as archives. It has listed the files
-        // again, and some may be new or renamed since the first list.
-        let (state, lacks_times) = caught_up.recv().context("the files cannot be followed")?;
-        let follow::CaughtUp { followed, mut skipped } = state;
-        let listed: HashSet<_> = files.iter().map(|input| input.resolved.clone()).collect();
-        skipped.retain(|input| !listed.contains(&input.resolved));
-        let has_followed = !followed.is_empty();
-        let is_left = |path: &PathBuf| !followed.contains(path) && path.exists();
-        files.retain(|input| input.resolved.as_ref().is_none_or(is_left));
-        files.append(&mut skipped);
-        let mut sent = send(&self.command, client, &files, None, &progress.bar)?;
-        sent.has_records_without_time |= lacks_times;
+        let (sent, has_followed) = caught_up.recv().context("the files cannot be followed")?;
         let has_readable =
             has_followed || sent.accepted > 0 || sent.unreadable < self.inputs.len().max(1);
         ensure!(has_readable, "no file could be read");
@@ -184,7 +169,7 @@ impl Import {
             let command = SendCommand { follow: true, ..(*self.command).clone() };
             let client = client.clone();
             std::thread::spawn(move || {
-                exit_on_error(send(&command, &client, &[pipe], None, &ProgressBar::hidden()));
+                exit_on_error(send(&command, &client, [pipe], None, &ProgressBar::hidden()));
             })
         }));
         if self.followed().is_empty() {
@@ -225,80 +210,6 @@ fn exit_on_error<T>(outcome: anyhow::Result<T>) {
     if let Err(error) = outcome {
         note(&format!("{error:#}"));
         temporary_folder::remove_and_exit(FAILURE.into());
-    }
-}
-
-/// The counts of some inputs.
-#[derive(Default)]
-struct Sent {
-    unreadable: usize,
-    accepted: u64,
-    rejected: u64,
-    has_records_without_time: bool,
-    has_skipped: bool,
-}
-
-fn send(
-    command: &SendCommand,
-    client: &Client,
-    inputs: &[Input],
-    skipping: Option<Skipping<'_>>,
-    progress: &ProgressBar,
-) -> anyhow::Result<Sent> {
-    let mut uploader = Uploader::new(client, progress, command);
-    let mut sent = Sent::default();
-    let mut room_bytes = skipping.map_or(u64::MAX, |it| it.bytes_max);
-    for input in inputs {
-        progress.set_message(shown(&input.name()));
-        uploader.begin(input);
-        let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes);
-        let outcome = read(command, input, progress, &mut sink);
-        sent.has_skipped |= sink.has_skipped;
-        match outcome {
-            Err(error) if error.is::<Unreadable>() => {
-                // The advice for a format must not lead to the configured server.
-                let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
-                note_once(progress, &text);
-                sent.unreadable += 1;
-            }
-            outcome => outcome?,
-        }
-    }
-
-    print_notices(command, &uploader, sent.has_skipped, progress);
-    let has_records_without_time = uploader.has_records_without_time();
-    Ok(Sent {
-        accepted: uploader.accepted,
-        rejected: uploader.rejected,
-        has_records_without_time,
-        ..sent
-    })
-}
-
-/// Prints what the reader and the server had to assume. The counts lack the skipped records.
-fn print_notices(
-    command: &SendCommand,
-    uploader: &Uploader<'_>,
-    has_skipped: bool,
-    progress: &ProgressBar,
-) {
-    let bound = if has_skipped { "at least " } else { "" };
-    for text in uploader.notices().iter().filter(|_| !command.quiet) {
-        note_once(progress, &format!("{bound}{text}"));
-    }
-    for text in uploader.text_notices() {
-        note_once(progress, &text);
-    }
-}
-
-/// Prints a note, unless an earlier pass over the files has. That one may have had other counts.
-fn note_once(progress: &ProgressBar, text: &str) {
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let is_of_count = |character: char| character.is_ascii_digit() || character == ',';
-    let without_count = text.trim_start_matches("at least ").trim_start_matches(is_of_count);
-    let without_count = if without_count.starts_with(' ') { without_count } else { text };
-    if PRINTED.lock().insert(without_count.to_owned()) {
-        progress.suspend(|| note(&shown(text)));
     }
 }
 

@@ -15,6 +15,7 @@ mod input;
 mod lines;
 mod order;
 mod otlp;
+mod pass;
 mod patterns;
 mod pod;
 mod preview;

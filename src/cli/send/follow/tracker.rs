@@ -53,9 +53,19 @@ pub(super) struct Tracker<'a> {
     has_searched: bool,
     /// Files that have no position, and are not judged again until they change.
     passed: HashMap<(PathBuf, Reason), (Stamp, Passed)>,
+    /// Only for `--file`, which imports them.
+    compressed_archives: Vec<Archive>,
     open_max: usize,
     /// How many files are open, and how many of them are compressed.
     open: (usize, usize),
+}
+
+/// A file that is not followed.
+pub(super) struct Archive {
+    pub(super) input: Input,
+    pub(super) stamp: Stamp,
+    /// Of its position, if it has one.
+    pub(super) id: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -104,6 +114,7 @@ impl<'a> Tracker<'a> {
             files: positions.into_iter().map(|position| FollowedFile::new(position, now)).collect(),
             has_searched: false,
             passed: HashMap::new(),
+            compressed_archives: Vec::new(),
             open_max,
             open: (0, 0),
         }
@@ -135,20 +146,21 @@ impl<'a> Tracker<'a> {
     }
 
     /// The files that are sent.
-    pub(super) fn followed_paths(&self) -> HashSet<PathBuf> {
+    pub(super) fn followed_identities(&self) -> HashSet<Identity> {
         let sent = self.files.iter().filter(|file| !file.position.is_skipped);
-        sent.filter_map(|file| Some(file.place.as_ref()?.0.clone())).collect()
+        sent.filter_map(|file| Some(file.place.as_ref()?.1.identity)).collect()
     }
 
-    /// The files that are known and not followed, under their present names.
-    pub(super) fn skipped_inputs(&self) -> Vec<Input> {
-        let input = |file: &FollowedFile| {
-            let path = file.place.as_ref()?.0.clone();
-            let metadata = Some(path.metadata().ok()?);
-            let (resolved, path) = (Some(path.clone()), Some(path));
-            Some(Input { path, resolved, metadata, ..file.position.log.input() })
-        };
-        self.files.iter().filter(|file| file.position.is_skipped).filter_map(input).collect()
+    /// The files that have a position and are not sent, and the compressed archives that the
+    /// searches have found since the last call.
+    pub(super) fn take_archives(&mut self) -> Vec<Archive> {
+        let skipped = self.files.iter().filter(|file| file.position.is_skipped);
+        let skipped = skipped.filter_map(|FollowedFile { place, position, .. }| {
+            let (path, stamp) = place.clone()?;
+            let input = Log { path, ..position.log.clone() }.input();
+            Some(Archive { input, stamp, id: Some(position.id) })
+        });
+        self.compressed_archives.drain(..).chain(skipped).collect()
     }
 
     /// Counts the silence of each file from its last change.
@@ -392,6 +404,10 @@ impl<'a> Tracker<'a> {
                 (position.offset, position.is_skipped) = (position.read, true);
             }
             Verdict::Pass(why) => {
+                if why == Passed::Archive && self.command.is_in_process {
+                    let input = Log { path: candidate.path.clone(), ..position.log }.input();
+                    self.compressed_archives.push(Archive { input, stamp, id: None });
+                }
                 self.passed.insert((candidate.path.clone(), candidate.reason), (stamp, why));
                 return Ok(());
             }
