@@ -151,8 +151,9 @@ impl Import {
         let outputs = self.outputs.clone();
         std::thread::spawn(move || {
             let report = |sent, has_followed| drop(sender.send((sent, has_followed)));
-            let inputs = (files, outputs);
-            exit_on_error(follow::run_in_process(&command, inputs, &follower, &bar, report));
+            exit_on_error(follow::run_in_process(
+                &command, files, outputs, &follower, &bar, report,
+            ));
         });
 
         let (sent, has_followed) = caught_up.recv().context("the files cannot be followed")?;

@@ -27,7 +27,8 @@ use crate::terminal::note;
 /// gets their counts once they are read to their present end, and whether any is followed.
 pub(in super::super) fn run_in_process(
     command: &SendCommand,
-    (listed, ignored): (Vec<Input>, Vec<PathBuf>),
+    listed: Vec<Input>,
+    ignored: Vec<PathBuf>,
     client: &Client,
     progress: &ProgressBar,
     caught_up: impl FnOnce(Sent, bool),
@@ -55,7 +56,7 @@ pub(in super::super) fn run_in_process(
 
     let once = SendCommand { follow: false, ..command.clone() };
     let followed = follower.tracker.followed_identities();
-    let mut imported = Imported::default();
+    let mut imported = ImportedArchives::default();
     let left_out = listed.into_iter().filter(|input| {
         let stamp = input.metadata.as_ref().map(Stamp::of);
         stamp.is_some_and(|it| !followed.contains(&it.identity) && imported.claim(input, it))
@@ -70,23 +71,23 @@ pub(in super::super) fn run_in_process(
         let new = archives.filter_map(|archive| imported.claim_archive(archive));
         pass::send(&once, client, new, None, &ProgressBar::hidden())?;
 
+        // The follower searches again at the end of this time.
         let next_search = Instant::now() + SEARCH_INTERVAL;
         let is_due = || Instant::now() >= next_search;
         follower.run(&is_due, &mut |batch| send(batch, &mut uploader))?;
-        follower.search(Timestamp::now());
     }
 }
 
-/// What was imported.
+/// The archives that must not be imported again.
 #[derive(Default)]
-struct Imported {
+struct ImportedArchives {
     /// The time tells a file from a later one that gets its inode.
     files: HashSet<(Identity, Timestamp)>,
     /// The ids of positions. A content keeps its id when a rotation compresses it.
     contents: HashSet<u64>,
 }
 
-impl Imported {
+impl ImportedArchives {
     /// Whether a file is new and still at its path. It then counts as imported.
     fn claim(&mut self, input: &Input, stamp: Stamp) -> bool {
         let present = input.path.as_ref().and_then(|path| path.metadata().ok());
