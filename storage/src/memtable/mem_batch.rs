@@ -164,27 +164,38 @@ impl MemBatch {
 
     /// The rows that may match, judging by ids and words, ascending.
     pub(crate) fn candidates(&self, predicate: &Predicate) -> Vec<u32> {
+        self.narrow(predicate).unwrap_or_else(|| (0..self.records.num_rows() as u32).collect())
+    }
+
+    /// None if any row may match.
+    fn narrow(&self, predicate: &Predicate) -> Option<Vec<u32>> {
         if let Some(keys) = predicate.required_keys() {
             let mut rows: Vec<u32> =
                 keys.into_iter().flat_map(|key| self.rows_of_key(key)).collect();
             rows.sort_unstable();
             rows.dedup();
-            return rows;
+            return Some(rows);
         }
-        // A word with a digit may also be an id.
-        if let Predicate::Or(any) = predicate
-            && let [one, other] = any.as_slice()
-        {
-            let mut rows = [self.candidates(one), self.candidates(other)].concat();
-            rows.sort();
-            rows.dedup();
-            return rows;
-        }
+
         let words = predicate.required_words();
-        if !words.is_empty() && self.was_searched.swap(true, Ordering::Relaxed) {
-            return self.words.get_or_init(|| WordFilter::of(&self.view())).rows_with(&words);
+        match predicate {
+            _ if !words.is_empty() => {
+                let filter = || self.words.get_or_init(|| WordFilter::of(&self.view()));
+                self.was_searched.swap(true, Ordering::Relaxed).then(|| filter().rows_with(&words))
+            }
+            Predicate::And(all) => all.iter().find_map(|condition| self.narrow(condition)),
+            Predicate::Or(any) => {
+                let mut rows = Vec::new();
+                for condition in any {
+                    rows.extend(self.narrow(condition)?);
+                    // The stable sort merges both parts, which are sorted already.
+                    rows.sort();
+                    rows.dedup();
+                }
+                Some(rows)
+            }
+            _ => None,
         }
-        (0..self.records.num_rows() as u32).collect()
     }
 
     fn rows_of_key(&self, wanted: IdHash) -> impl Iterator<Item = u32> {

@@ -534,7 +534,12 @@ impl ShardReader {
             return Ok(());
         }
         let read = RowRead::new(self, rows, self.wanted_fields(wanted), keep);
-        match rows.len() <= PICKED_ROWS_MAX.max(self.covered(rows).len() / PICKED_OF) {
+        let covered = self.covered(rows).len();
+
+        // A search of JSON lines reads nearly all columns. For whole pages, the decoders need a
+        // third less time.
+        let searches_pages = matches!(wanted, Projection::Candidates(..)) && rows.len() == covered;
+        match !searches_pages && rows.len() <= PICKED_ROWS_MAX.max(covered / PICKED_OF) {
             true => read.pick(visit),
             false => read.decode(visit),
         }
