@@ -205,13 +205,13 @@ impl<'k> ServiceIds<'k> {
     }
 }
 
-/// The logs that carry each id. There are none if the requests are large.
+/// The logs that carry each id. There are none if the requests are large, or too few for a graph.
 fn logs_of(
     read: &impl NeighborReader,
     ids: &IndexSet<CanonicalId>,
     coverage: &mut Coverage,
 ) -> Result<Vec<Vec<Log>>, ReadError> {
-    if ids.is_empty() {
+    if ids.len() < CallGraph::REQUESTS_MIN as usize {
         return Ok(Vec::new());
     }
     let terms = Vec::from_iter(ids.iter().map(CanonicalId::term));

@@ -28,8 +28,6 @@ const MILLISECOND_NS: i64 = 1_000_000;
 const ROUNDING_NS: i64 = 2 * MILLISECOND_NS;
 /// The cost of a request grows with the square of its pieces, so only the first ones count.
 const PIECES_MAX: usize = 48;
-/// A pair of pieces is known from so many requests.
-const REQUESTS_MIN: u32 = 5;
 
 /// How the pieces of like requests lie to each other.
 #[derive(Debug, Default)]
@@ -82,6 +80,9 @@ pub(super) struct Timing {
 }
 
 impl CallGraph {
+    /// A pair of pieces is known from so many requests.
+    pub const REQUESTS_MIN: u32 = 5;
+
     /// Its approximate memory.
     pub fn bytes(&self) -> usize {
         self.numbers.capacity() * size_of::<(PieceName, usize)>()
@@ -135,7 +136,7 @@ impl CallGraph {
 
     fn timing(&self, caller: &Piece, callee: &Piece) -> Option<Timing> {
         let pair = (*self.numbers.get(&caller.name)?, *self.numbers.get(&callee.name)?);
-        self.pairs.get(&pair).copied().filter(|timing| timing.requests >= REQUESTS_MIN)
+        self.pairs.get(&pair).copied().filter(|timing| timing.requests >= Self::REQUESTS_MIN)
     }
 }
 
@@ -204,7 +205,7 @@ impl Piece {
     }
 
     /// The time of its last log up to a time that is no response.
-    fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
+    pub(super) fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
         let logs = tree.nodes[self.node].logs.iter();
         let messages = logs.filter(|log| log.access.is_none() && !log.is_response);
         messages.map(|log| log.time).filter(|time| time.since(until) <= ROUNDING_NS).max()

@@ -254,3 +254,36 @@ fn a_log_from_an_sdk_and_from_a_file_is_shown_once() {
     let logs = journey.nodes.iter().flat_map(|node| &node.logs);
     assert_eq!(Vec::from_iter(logs.map(|log| log.copies.len())), [1, 1, 0]);
 }
+
+/// A request in which all services answer within a few milliseconds.
+fn quick_request(number: i64) -> Shop {
+    let mut shop = Shop::default();
+    served(&mut shop, "orders", "/new", 101, 7);
+    served(&mut shop, "rates", "/price", 103, 2 + number % 2);
+    shop.log("orders", 107, "order created");
+    shop.log("worker", 107, "job started").log("worker", 112, "job done");
+    shop
+}
+
+#[test]
+fn a_callee_that_has_just_answered_is_not_the_sender_of_a_job() {
+    for callers in callers_with_graph(quick_request) {
+        assert_eq!(callers, ["orders > rates", "orders > worker"]);
+    }
+}
+
+#[test]
+fn the_retry_of_a_job_stands_beside_its_first_run() {
+    let request = |number: i64| {
+        let mut shop = quick_request(number);
+        proxied(&mut shop, "/api/new", 100, 9);
+        if number >= 16 {
+            shop.log("worker", 2_112, "job started").log("worker", 2_115, "job failed");
+        }
+        shop
+    };
+    for mut callers in callers_with_graph(request) {
+        callers.dedup();
+        assert_eq!(callers, ["nginx > orders", "orders > rates", "orders > worker"]);
+    }
+}
