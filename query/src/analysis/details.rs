@@ -10,7 +10,8 @@ use needle_storage::model::conventions::{
 };
 use needle_storage::model::labels::{LabelSource, LabelSourceReader};
 use needle_storage::model::{
-    ColumnValue, Record, RecordId, RecordsView, Signal, SpanId, SpanKind, StatusCode, Value, column,
+    ColumnValue, Record, RecordId, RecordsView, Severity, Signal, SpanId, SpanKind, StatusCode,
+    Value, column,
 };
 
 use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
@@ -261,6 +262,9 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                 let sign = match view.signal {
                     Signal::Spans => has_error.then_some(FailureSign::Exception),
                     Signal::Logs if has_error => Some(FailureSign::Level),
+                    Signal::Logs if code.is_none() && view.severity(row) >= Severity::WARN => {
+                        names_failed_call(&view.record(row)).then_some(FailureSign::Warning)
+                    }
                     // pino-http logs a failed request with its `err` at the level info, unless
                     // `customLogLevel` is set (its README).
                     Signal::Logs => code
@@ -272,6 +276,16 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             }
         }
     }
+}
+
+/// Whether a record has the address of a call without an answer. A pool that cannot connect may
+/// only warn, while its requests fail with a timeout that names nothing.
+fn names_failed_call(record: &Record) -> bool {
+    let error = RecordError::of(record);
+    let is_of_call = |text: &str| {
+        error_text::is_unanswered(&text.to_lowercase()) && Address::in_error(text).is_some()
+    };
+    is_of_call(error.message()) || error.reason().is_some_and(|reason| is_of_call(&reason))
 }
 
 /// Adds what a record says about its error.

@@ -23,10 +23,12 @@ pub(super) fn cause(
     first: &str,
 ) -> String {
     let finding = &incident.findings[0];
+    // A client warns at the intervals of its retries.
+    let has_bursts = finding.rise.recurs && !finding.is_warning(timeline);
     let sentences = [
         lead(timeline, incident, kind),
         Some(first.to_owned()),
-        finding.rise.recurs.then(|| "It comes in bursts.".to_owned()),
+        has_bursts.then(|| "It comes in bursts.".to_owned()),
     ];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }
@@ -257,6 +259,7 @@ fn fails(timeline: &Timeline, finding: &Finding, kind: FailureKind) -> String {
     }
     match kind {
         FailureKind::OfCaller => format!("Calls to {service} fail"),
+        FailureKind::Logged if finding.is_warning(timeline) => format!("{service} warns"),
         FailureKind::Logged => format!("{service} reports an error"),
         // The baseline may have the same status without that effect.
         FailureKind::Rejected if finding.failure(timeline).is_some_and(|it| it.is_fatal) => {

@@ -3,6 +3,7 @@
 mod culprits;
 mod evidence;
 mod faults;
+mod jobs;
 mod logs;
 mod many_services;
 mod proxies;

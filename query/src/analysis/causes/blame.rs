@@ -171,6 +171,7 @@ impl Question<'_> {
     /// The rows of the `winners` are explained already.
     fn answer(&self, table: &Table, winners: &[Label]) -> Option<(Label, Blame)> {
         let labels = candidates(self.timeline, self.finding, self.side).into_iter();
+        let labels = labels.filter(|label| !self.may_stand_for_operation(label));
         let mut tallies = labels.map(|label| (label, Tally::default())).collect();
         let window = self.finding.window();
         for (series, points) in &table.series {
@@ -220,7 +221,11 @@ impl Question<'_> {
         let likelihoods = [(1.0 - usual).ln(), usual.ln()];
         let unit = unit_of(timeline, self.finding.rise.hurt.iter());
         let mut labels = Labels::new(timeline);
-        for point in rows {
+
+        // A log without ids is no request, and often comes from a logger that names no version.
+        let has_id = |point: &Point| timeline.request(point).has_id();
+        let are_all_requests = self.finding.rise.hurt.iter().all(has_id);
+        for point in rows.iter().filter(|point| has_id(point) || !are_all_requests) {
             labels.read(self.side, series.measure, point);
             let is_bad = is_bad(point);
             // A faulty instance without this symptom shows that another one has its own fault.
@@ -274,6 +279,16 @@ impl Question<'_> {
                     && message.is_none_or(|own| names.are_alike(own, it.statement))
             })
         }))
+    }
+
+    /// Whether a label names the caller of work that has no known operation. A worker may fail for
+    /// one sender only because that one sends another kind of job.
+    fn may_stand_for_operation(&self, label: &Label) -> bool {
+        let lacks_operation = |point: &Point| !self.timeline.visit(point).operation.is_some();
+        matches!(label.part, Part::CallsTo(_) | Part::CallsOf(..))
+            && self.side == Side::Work
+            && self.failure().is_some_and(|failure| !failure.is_rejection())
+            && self.finding.rise.hurt.iter().all(lacks_operation)
     }
 
     /// A failure of the finding.

@@ -24,11 +24,11 @@ const NEW_ERROR_SEVERITY: f64 = 2.0;
 /// If the baseline has many errors only once, it lacks many by chance (Good, Biometrika 40 (1953),
 /// 237-264). With so many, half of the added severity is left.
 const SINGLE_ERRORS_HALF: f64 = 10.0;
-/// A baseline counts as if it had so many more of them: without any error, and with some. Calls
-/// fail now and then in any system, so they get the second.
-const SINGLE_ERRORS_MIN: [f64; 2] = [0.05, 0.5];
+/// A baseline counts as if it had so many more of them: without any error or rejection, and with
+/// some. Calls fail now and then in any system, so they get the second.
+const SINGLE_ERRORS_MIN: [f64; 2] = [0.02, 0.5];
 /// A rare error is a finding if chance gives at most so many like it.
-const RARE_BY_CHANCE_MAX: f64 = 0.1;
+const RARE_BY_CHANCE_MAX: f64 = 0.25;
 /// The errors of one operation stand for those of its service if they are this share of them.
 const OF_OPERATION_SHARE: f64 = 0.9;
 
@@ -247,7 +247,7 @@ fn rare(
         let new = among(points, &first.judged).iter().filter(|it| new_error(it).is_some());
         let hurt = Vec::from_iter(new.filter(|point| !named.contains(point)).copied());
         let Some(failure) = hurt.first().and_then(new_error) else { continue };
-        let is_likely = known.contains(&Mark::Any) || matches!(scope, Scope::Calls(_));
+        let is_likely = !known.is_empty() || matches!(scope, Scope::Calls(_));
         let singles = timeline.single_errors as f64 + SINGLE_ERRORS_MIN[usize::from(is_likely)];
         let new_groups = singles * in_range / (1.0 - in_range);
         let by_chance = new_groups * in_range.powi(hurt.len() as i32 - 1);
@@ -266,6 +266,6 @@ fn rare(
             findings.push(Finding { is_rare: true, ..finding });
         }
     }
-    findings.sort_by_key(|finding| finding.rise.began);
+    findings.sort_by_key(|finding| (finding.needs_others(timeline), finding.rise.began));
     findings
 }

@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use needle_storage::model::UnixNanos;
 
 use super::names::Name;
-use super::request::{Failure, FailureKind, Step};
+use super::request::{Failure, FailureKind, FailureSign, Step};
 use super::rise::{Marks, Rise, among};
 use super::rows::{CallKey, Measure, percentile};
 use super::shown::{Party, ShownRows};
@@ -14,6 +14,8 @@ use super::timeline::{Comparison, Point, Timeline};
 const SPARED_MIN: usize = 20;
 /// The probability of a culprit that no row names, such as a service that has fallen silent.
 const INFERRED_PROBABILITY: f64 = 0.8;
+/// A rare error is an incident by itself with this evidence. Chance gives it in 3 % of quiet times.
+const RARE_EVIDENCE_MIN: f64 = 3.5;
 /// A delay grows if the last quarter of its requests loses so many times as much as the first.
 const GROWTH_FACTOR: f64 = 1.5;
 
@@ -219,6 +221,15 @@ impl Finding {
     /// Whether its visits have called a service in the baseline.
     pub(crate) fn usually_calls(&self, timeline: &Timeline, callee: Name) -> bool {
         self.earlier.iter().any(|point| timeline.visit(point).steps.contains(&Step::Callee(callee)))
+    }
+
+    pub(crate) fn is_warning(&self, timeline: &Timeline) -> bool {
+        self.failure(timeline).is_some_and(|failure| failure.sign == FailureSign::Warning)
+    }
+
+    /// Whether it is no incident by itself. Clients warn and try again in each rolling release.
+    pub(crate) fn needs_others(&self, timeline: &Timeline) -> bool {
+        self.is_warning(timeline) || self.is_rare && self.rise.evidence < RARE_EVIDENCE_MIN
     }
 
     pub(crate) fn is_silence(&self) -> bool {

@@ -14,7 +14,7 @@ const CONFIDENCE_MAX: f64 = 0.97;
 const RARE_CONFIDENCE_MAX: f64 = 0.7;
 const LESSER_CONFIDENCE_MAX: f64 = 0.85;
 /// Delays are an incident with this much harm, or if they hit this share of a series.
-const DELAYS_HARM_MIN: f64 = 0.5;
+const DELAYS_HARM_MIN: f64 = 1.0;
 const DELAYS_SHARE_MIN: f64 = 0.4;
 /// With this evidence, a lesser delay is as certain as a lesser error.
 const CLEAR_EVIDENCE: f64 = 150.0;
@@ -70,6 +70,8 @@ pub(super) fn of(timeline: &Timeline, findings: Vec<Finding>) -> Vec<Incident> {
     let mut all = Vec::from_iter(findings.into_iter().enumerate());
     all.sort_by_key(|(at, finding)| (finding.blame.culprit != culprits[*at], roots[*at] != *at));
     all.into_iter().for_each(|(at, finding)| groups.entry(roots[at]).or_default().push(finding));
+
+    groups.retain(|_, findings| !findings.iter().all(|it| it.needs_others(timeline)));
     ranked(groups.into_values().map(|findings| incident(timeline, findings)).collect())
 }
 

@@ -1,5 +1,6 @@
 //! Asks whether a culprit is only overloaded, and who has sent the added rows.
 
+use std::collections::HashSet;
 use std::ops::Range;
 
 use indexmap::IndexMap;
@@ -64,8 +65,13 @@ fn source(
     let mut total = Rates::default();
     // The customer, the service that the request began in, and the caller.
     let mut sources: [IndexMap<Culprit, Rates, ahash::RandomState>; 3] = Default::default();
-    for (_, points) in table.series.iter().filter(|(series, _)| is_wanted(series)) {
+    let mut counted: HashSet<_, ahash::RandomState> = HashSet::default();
+    for (series, points) in table.series.iter().filter(|(series, _)| is_wanted(series)) {
         for_each_rate(timeline, finding, points, |point, rates| {
+            // A retry may be in another series, if its caller is only inferred.
+            if !counted.insert((series.service, series.measure, point.request, rates.read)) {
+                return;
+            }
             let request = timeline.request(point);
             let visit = timeline.visit(point);
             let caller = if point.call.is_some() { Some(visit) } else { timeline.caller(point) };

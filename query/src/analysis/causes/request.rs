@@ -107,6 +107,8 @@ pub(crate) enum FailureKind {
 pub(crate) enum FailureSign {
     SpanStatus,
     Level,
+    /// A warning with the address of a failed call. It only tells the culprit of other symptoms.
+    Warning,
     Exception,
     /// The status of an HTTP response.
     Code(u16),

@@ -43,6 +43,7 @@ pub(super) fn failed(sign: FailureSign) -> String {
     match sign {
         FailureSign::SpanStatus => "status:error".to_owned(),
         FailureSign::Level => "level>=error".to_owned(),
+        FailureSign::Warning => "level:warn".to_owned(),
         FailureSign::Exception => "has:exception".to_owned(),
         FailureSign::Code(code) => format!("status:{code}"),
     }

@@ -73,7 +73,12 @@ fn a_service_whose_inferred_caller_changes_is_not_skipped() {
 #[test]
 fn one_new_reason_in_several_services_is_one_cause() {
     const FULL: &str = "disk full";
-    for (errors, causes) in [([FULL, FULL], 1), ([FULL, "no template with that name"], 2)] {
+    const OF_CLIENTS: [&str; 2] = [
+        "OOM command not allowed when used memory > 'maxmemory'.",
+        "OutOfMemoryError: command not allowed when used memory > 'maxmemory'.",
+    ];
+    let unlike = [FULL, "no template with that name"];
+    for (errors, causes) in [([FULL, FULL], 1), (OF_CLIENTS, 1), (unlike, 2)] {
         let log = |number: usize| {
             let common = CommonFields {
                 time: at_minute(number as f64 / 10.0),

@@ -135,6 +135,7 @@ impl<'a> Relations<'a> {
                 is_together
                     && is_error(finding)
                     && !finding.blame.culprit.is_place()
+                    && !self.is_target_of_others(at)
                     && match has_ids(origin) || origin.blame.culprit.is_place() {
                         true => self.may_depend_on(finding, origin),
                         false => is_error(origin) && origin.rise.began < finding.rise.began,
@@ -155,6 +156,12 @@ impl<'a> Relations<'a> {
             _ if !self.waits(finding) => false,
             _ => origin.blame.load.is_some() || is_together && self.shares_delay(finding, origin),
         }
+    }
+
+    /// Whether a finding names the target for which some service may wait.
+    fn is_target_of_others(&self, at: usize) -> bool {
+        matches!(self.findings[at].blame.culprit, Culprit::Target(_))
+            && (0..self.findings.len()).any(|other| self.may_be_of_hidden_call(other, at))
     }
 
     /// Whether errors without ids may be due to an origin. Anybody may use a target. Of a service
@@ -214,12 +221,17 @@ impl<'a> Relations<'a> {
         }
 
         // No record names the system, so the stronger finding stands for it.
-        let reason = |it: &Finding| {
-            let failure = it.failure(timeline).filter(|failure| failure.has_text)?;
-            Some(failure.reason.or(failure.statement))
+        let [error, of_origin] =
+            [finding, origin].map(|it| it.failure(timeline).filter(|failure| failure.has_text));
+        let reason = |failure: &Failure| failure.reason.or(failure.statement);
+        let is_same = |(one, other): (&Failure, &Failure)| {
+            reason(one) == reason(other)
+                || timeline.names.share_phrase(reason(one), other.statement)
+                || timeline.names.share_phrase(reason(other), one.statement)
         };
-        let is_alike = waits_too && self.has_waited(origin) || reason(finding) == reason(origin);
-        other < at && is_of_own_logs(origin) && reason(origin).is_some() && is_alike
+        let is_alike =
+            waits_too && self.has_waited(origin) || error.zip(of_origin).is_some_and(is_same);
+        other < at && is_of_own_logs(origin) && of_origin.is_some() && is_alike
     }
 
     /// Whether a finding is a delay, or a timeout that has taken time. A `KeyError: 'timeout'` has
@@ -345,8 +357,14 @@ impl<'a> Relations<'a> {
                         && !it.rise.hurt.is_empty()
                         && !matches!(it.symptom, Symptom::MissingStep { .. })
                 };
-                let of_origin =
-                    self.findings.iter().filter(|it| it.blame.culprit == origin.blame.culprit);
+                // Each of its callers may have a part of the errors.
+                let fails_before = |it: &Finding| {
+                    it.failure(timeline).is_some() && it.usually_calls(timeline, silence.service)
+                };
+                let of_origin = self.findings.iter().filter(|it| {
+                    it.blame.culprit == origin.blame.culprit
+                        || fails_before(origin) && fails_before(it)
+                });
                 of_origin.map(Finding::added).sum::<f64>() >= silence.rise.during.marks / 2.0
                     && !self.findings.iter().any(is_blamed)
             }

@@ -1,0 +1,143 @@
+//! Tests the logs that programs write beside their requests. `orders` and `scans` each get five
+//! requests a minute, and send a job to `worker` for each.
+
+use needle_storage::model::{CommonFields, Log, Record, Severity, Value};
+
+use super::Case;
+use crate::response::Cause;
+use crate::tests::test_shop::at_minute;
+
+/// The faults begin with this request, in minute 90.
+const FIRST_BAD: u32 = 900;
+const REFUSED: &str = "connection to server at \"10.0.0.7\", port 5432 failed: Connection refused";
+
+/// The logs of one request, and those of its time.
+struct Request {
+    number: u32,
+    service: &'static str,
+    logs: Vec<Record>,
+}
+
+impl Request {
+    fn log(&mut self, service: &str, ms: i64, severity: Severity, text: &str) -> &mut CommonFields {
+        let common = CommonFields {
+            time: at_minute(f64::from(self.number) / 10.0).saturating_add_signed(ms * 1_000_000),
+            service: service.to_owned(),
+            request_ids: vec![format!("req-7f3a9c1e-{}", self.number)],
+            attributes: vec![("version".into(), Value::String("1.4".into()))],
+            ..CommonFields::default()
+        };
+        let body = Some(Value::String(text.to_owned()));
+        self.logs.push(Record::Log(Log { common, severity, body, ..Log::default() }));
+        let Some(Record::Log(log)) = self.logs.last_mut() else { unreachable!() };
+        &mut log.common
+    }
+
+    /// Adds the access line of its service.
+    fn answer(&mut self, status: &str, duration_ms: i64) {
+        let duration = duration_ms.to_string();
+        let pairs =
+            [("method", "POST"), ("path", "/new"), ("status", status), ("duration_ms", &duration)];
+        let line = self.log(self.service, duration_ms, Severity::INFO, "request");
+        line.attributes.extend(pairs.map(|(key, text)| (key.into(), Value::String(text.into()))));
+    }
+
+    fn succeed(&mut self) {
+        self.answer("200", 20);
+        self.log("worker", 19, Severity::INFO, "job started");
+        self.log("worker", 40, Severity::INFO, "job ended");
+    }
+
+    /// Adds a warning of a library, which knows neither the request nor the version.
+    fn warn(&mut self, text: &str) {
+        let line = self.log(self.service, 500, Severity::WARN, text);
+        line.request_ids.clear();
+        line.attributes.clear();
+    }
+
+    fn time_out(&mut self) {
+        self.log(self.service, 3_000, Severity::ERROR, "pool timeout: no connection after 3 s");
+        self.answer("500", 3_001);
+    }
+}
+
+/// `write` adds the logs of each request from the first bad one on.
+fn causes_of(write: impl Fn(&mut Request)) -> Vec<Cause> {
+    let logs = |number: u32| {
+        let service = if number.is_multiple_of(2) { "orders" } else { "scans" };
+        let mut request = Request { number, service, logs: Vec::new() };
+        if number < FIRST_BAD {
+            request.succeed();
+        } else {
+            write(&mut request);
+        }
+        request.logs
+    };
+    Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why().causes
+}
+
+fn cause_of(write: impl Fn(&mut Request)) -> Cause {
+    let causes = causes_of(write);
+    let [cause] = &causes[..] else { panic!("{causes:#?}") };
+    cause.clone()
+}
+
+#[test]
+fn the_address_in_a_warning_is_the_culprit_of_timeouts_that_name_nothing() {
+    let cause = cause_of(|request| {
+        request.time_out();
+        if request.number % 10 < 2 {
+            request.warn(REFUSED);
+        }
+    });
+    assert_eq!((cause.service.as_str(), cause.requests), ("10.0.0.7:5432", 300), "{cause:#?}");
+    assert!(cause.summary.contains("Connection refused"), "{cause:#?}");
+    assert!(cause.summary.contains("pool timeout"), "{cause:#?}");
+    assert_eq!(cause.evidence[0].count, Some(30), "{cause:#?}");
+}
+
+#[test]
+fn warnings_beside_good_requests_are_no_incident() {
+    let causes = causes_of(|request| {
+        request.succeed();
+        request.warn(REFUSED);
+    });
+    assert!(causes.is_empty(), "{causes:#?}");
+}
+
+#[test]
+fn logs_without_a_version_do_not_blame_the_only_version() {
+    let cause = cause_of(|request| {
+        request.time_out();
+        request.warn("the pool is empty");
+    });
+    assert_eq!(cause.culprit.as_ref().unwrap().version, None, "{cause:#?}");
+}
+
+#[test]
+fn a_worker_that_fails_only_the_jobs_of_one_sender_is_the_culprit() {
+    let cause = cause_of(|request| {
+        request.succeed();
+        if request.service == "orders" {
+            request.log("worker", 39, Severity::ERROR, "no space left on device");
+        }
+    });
+    assert_eq!(cause.service, "worker", "{cause:#?}");
+}
+
+#[test]
+fn a_few_new_errors_after_a_short_past_with_rejections_are_chance() {
+    let logs = |number: u32| {
+        let mut request = Request { number, service: "orders", logs: Vec::new() };
+        if [700, 900, 1_100].contains(&number) {
+            request.log("orders", 19, Severity::ERROR, "invalid date");
+            request.answer("500", 20);
+        } else {
+            request.answer(if number.is_multiple_of(50) { "404" } else { "200" }, 20);
+        }
+        request.logs
+    };
+    let answer = Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why();
+    assert!(answer.causes.is_empty(), "{answer:#?}");
+    assert!(answer.notes.iter().any(|note| note.contains("invalid date")), "{answer:#?}");
+}
