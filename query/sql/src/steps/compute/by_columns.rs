@@ -6,7 +6,8 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray as _, BinaryViewArray, BooleanArray, Int64Array};
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::kernels::numeric;
-use needle_storage::model::{NumberColumn, Numbers, Unit, text_lengths};
+use arrow::compute::nullif;
+use needle_storage::model::{NumberColumn, Numbers, Scalar, Unit, text_lengths, text_scalars};
 use needle_storage::predicate::Comparison;
 
 use super::arguments::Arguments;
@@ -20,7 +21,7 @@ pub(super) fn apply(
     arguments: &Arguments<'_>,
     rows: usize,
 ) -> Option<ArrayRef> {
-    use Function::{Add, Coalesce, Divide, Length, Multiply, Remainder, Subtract};
+    use Function::{Add, Coalesce, Divide, Length, Lower, Multiply, Remainder, Subtract, Upper};
     let numbers = |argument| arguments.numbers(argument, rows);
     let plain = || numbers(0).filter(|column| column.unit == Unit::None);
     let truths = |truths| -> ArrayRef { Arc::new(BooleanArray::new(truths, None)) };
@@ -30,6 +31,8 @@ pub(super) fn apply(
         }
         Operation::Call(Coalesce) => coalesce(arguments)?,
         Operation::Call(Length) => with_unit(Unit::None, lengths(arguments)?).scalars(),
+        Operation::Call(Lower) => with_case(arguments, str::make_ascii_lowercase)?,
+        Operation::Call(Upper) => with_case(arguments, str::make_ascii_uppercase)?,
         Operation::Test(test) => truths(test.matches_numbers(&numbers(0)?)?),
         Operation::Compare(wanted) => truths(compare(&numbers(0)?, *wanted, &numbers(1)?)?),
         Operation::Quantity(Reading::Numbers) => numbers(0)?.scalars(),
@@ -112,6 +115,32 @@ fn lengths(arguments: &Arguments<'_>) -> Option<Numbers> {
     Some(Numbers::Ints(lengths))
 }
 
+/// The values in another case, if all are texts of ASCII.
+fn with_case(arguments: &Arguments<'_>, change: fn(&mut str)) -> Option<ArrayRef> {
+    let column = arguments.columns.first().filter(|it| !it.is_constant)?;
+    let rows = 0..column.array.len();
+    arguments.reserve(2 * arguments.bytes(rows.clone())).ok()?;
+
+    let mut all = String::new();
+    let mut ends = vec![0];
+    for row in rows {
+        match column.values.get(row) {
+            Scalar::Text(text) => all += &text,
+            Scalar::Null => {}
+            _ => return None,
+        }
+        ends.push(all.len());
+    }
+    if !all.is_ascii() {
+        return None;
+    }
+
+    change(&mut all);
+    let texts = text_scalars(ends.windows(2).map(|ends| &all[ends[0]..ends[1]]));
+    let Some(nulls) = column.array.nulls() else { return Some(texts) };
+    nullif(&texts, &BooleanArray::new(!nulls.inner(), None)).ok()
+}
+
 fn sort_keys(numbers: &Numbers) -> ArrayRef {
     // A view has its length in 32 bits, and then a value of up to 12 bytes (Arrow, "Variable-size
     // Binary View Layout").
@@ -129,7 +158,7 @@ fn sort_keys(numbers: &Numbers) -> ArrayRef {
 mod tests {
     use std::cell::Cell;
 
-    use needle_storage::model::{Number, Scalar, ScalarBuilder};
+    use needle_storage::model::{Number, ScalarBuilder};
     use needle_storage::predicate::{Field, Predicate};
     use proptest::prelude::*;
     use proptest::sample::select;
@@ -159,7 +188,8 @@ mod tests {
         let parts = (prop::collection::vec(row, ROWS), 0..11, prop::bool::weighted(0.2));
         parts.prop_map(|(mut rows, form, is_constant)| {
             rows.truncate(if is_constant { 1 } else { ROWS });
-            let text = |int: i64| "ä".repeat(int.rem_euclid(9) as usize);
+            let text =
+                |int: i64| if int == 7 { "äÖ" } else { "aB" }.repeat(int.rem_euclid(9) as usize);
             let value = |(int, double): (i64, f64)| match form {
                 0 | 1 => Scalar::int(int),
                 2 => Scalar::double(double),
@@ -208,6 +238,8 @@ mod tests {
             Operation::Quantity(Reading::Doubles),
             Operation::AsDuration,
             Operation::Call(Function::Length),
+            Operation::Call(Function::Lower),
+            Operation::Call(Function::Upper),
             Operation::SortKey,
         ];
         prop_oneof![
