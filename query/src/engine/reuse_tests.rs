@@ -29,7 +29,7 @@ const ROUNDS: usize = 7;
 const ROUND_SECONDS: u64 = 60;
 const FILTERS: [&str; 5] =
     ["*", "tag:a", "line OR /web [0-2]/", "level:error OR status:error", "-service:auth n>40"];
-const STEPS: [&str; 7] = [
+const STEPS: [&str; 8] = [
     "count() by tag every 1m",
     "sum(n), min(n) by service every 45s",
     "distinct(tag) every 2m",
@@ -37,6 +37,7 @@ const STEPS: [&str; 7] = [
     "set half = n / 2 | where half > 3 | avg(half), last(tag), distinct(service)",
     // Its values are numbers, and durations in texts that a number elsewhere lets the sum skip.
     "sum(took), count() by service, tag",
+    "sort -n | limit 2 by tag, service | count(), sum(n), min(timestamp) by service",
     "where journey(service:mailer) | count() by tag, service",
 ];
 const STATEMENT: &str = "select service, count(*), max(attributes['n']), count(distinct name) from spans group by 1 \
@@ -172,7 +173,8 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
     all.extend([
         format!("{:#?}", engine.histogram(tenant, chart.clone()).await.unwrap()),
         format!("{:#?}", engine.latency(tenant, chart).await.unwrap()),
-        format!("{:#?}", engine.search(tenant, search).await.unwrap().records),
+        format!("{:#?}", engine.search(tenant, search.clone()).await.unwrap().records),
+        format!("{:#?}", engine.journeys(tenant, search).await.unwrap()),
         format!("{:#?}", engine.compare(tenant, compare).await),
         format!("{:#?}", engine.services(tenant, services).await.unwrap()),
         format!("{:#?}", engine.graph(tenant, graph, PeerNaming::default()).await.unwrap()),

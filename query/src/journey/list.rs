@@ -11,10 +11,11 @@ use std::sync::Arc;
 use needle_sql::steps::Seeds;
 use needle_storage::model::{Record, RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;
-use needle_storage::{Coverage, ReadError, Search};
+use needle_storage::{Coverage, ReadError, ReusableResult, Search};
 
 use super::background::KindFilter;
 use super::bulk::{self, BulkReader, Detail, opening_id};
+use super::neighbors::NeighborReader;
 use super::{first_error, title};
 use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
 use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS, JOURNEYS_SKIPPED_MAX};
@@ -182,7 +183,7 @@ fn seed_journeys(
 /// A page with the journeys of some ids, without a cursor. `kinds` and `coverage` are those of
 /// finding the ids.
 pub(crate) fn page_of<'a>(
-    read: &impl SearchReader,
+    read: &impl NeighborReader,
     ids: impl Iterator<Item = &'a str>,
     now: UnixNanos,
     kinds: KindFilter<'_>,
@@ -190,25 +191,16 @@ pub(crate) fn page_of<'a>(
 ) -> Result<JourneysAnswer, ReadError> {
     let has_others = kinds.removed > 0;
     let mut coverage = kinds.finish(coverage);
-    let options = StitchOptions { inferred: true, corrected: false, now };
-    let (mut journeys, mut limits) = (Vec::new(), Vec::new());
+    let known = read.reusable("listed journeys", &Predicate::All);
+    let mut journeys = Vec::new();
+    let mut limits = Vec::new();
     for id in ids {
-        let Some(JourneyOutline { journey, failures, cut, .. }) =
-            journey::outline(read, id, options, 0)?
-        else {
-            continue;
-        };
+        let compute = |snapshot| Listed::read(&read.on_snapshot(snapshot), id, now);
+        let listed = known.get_or_compute(id, |_| true, compute, &|| read.is_cancelled())?;
+        let Listed { summary, failures, limit } = Arc::unwrap_or_clone(listed);
         coverage.add_failures(failures);
-        limits.extend(cut.into_iter().next());
-        let mut summary = summary_without_error(&journey);
-        summary.ids = ids_of(&journey);
-        if summary.errors > 0 {
-            summary.first_error = first_error::of(read, &summary)?;
-        }
-        if summary.spans == 0 {
-            summary.title = title::of(read, &journey, &summary)?;
-        }
-        journeys.push(summary);
+        limits.extend(limit);
+        journeys.extend(summary);
     }
     let note = limits.first().map(|first| {
         format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
@@ -222,6 +214,46 @@ pub(crate) fn page_of<'a>(
         remarks: Vec::new(),
         completeness,
     })
+}
+
+/// What a list shows of one journey. The next list reuses it, unless the journey has changed.
+#[derive(Clone, Default)]
+struct Listed {
+    /// None if no record has the id.
+    summary: Option<JourneySummary>,
+    failures: Vec<String>,
+    /// The first limit that the journey has reached.
+    limit: Option<String>,
+}
+
+impl ReusableResult for Listed {
+    const CHECKED_ROWS_MAX: u64 = 100_000;
+
+    fn bytes(&self) -> Option<usize> {
+        let summary = self.summary.as_ref().filter(|_| self.failures.is_empty())?;
+        let text_bytes = serde_json::to_vec(summary).ok()?.len();
+        Some(size_of::<Listed>() + text_bytes + size_of_val(&summary.ids[..]))
+    }
+}
+
+impl Listed {
+    fn read(read: &impl SearchReader, id: &str, now: UnixNanos) -> Result<Listed, ReadError> {
+        let options = StitchOptions { inferred: true, corrected: false, now };
+        let Some(outline) = journey::outline(read, id, options, 0)? else {
+            return Ok(Listed::default());
+        };
+        let JourneyOutline { journey, failures, cut, .. } = outline;
+
+        let mut summary = summary_without_error(&journey);
+        summary.ids = ids_of(&journey);
+        if summary.errors > 0 {
+            summary.first_error = first_error::of(read, &summary)?;
+        }
+        if summary.spans == 0 {
+            summary.title = title::of(read, &journey, &summary)?;
+        }
+        Ok(Listed { summary: Some(summary), failures, limit: cut.into_iter().next() })
+    }
 }
 
 /// One line of a list without the first error, which needs another search.

@@ -59,8 +59,10 @@ pub(crate) struct StoreState {
     /// How often the tombstones were replaced. Equal ones count too: another node may have added
     /// and removed a tombstone in between.
     pub(crate) deletion_epoch: u64,
-    /// How often shards were removed whose records are not all in other ones.
-    pub(crate) removal_epoch: u64,
+    /// How often all shards were replaced.
+    replacements: u64,
+    /// For each tenant, how often shards were removed whose records are not all in other ones.
+    removals: HashMap<Tenant, u64>,
 }
 
 /// Whether some new shards have all records of the removed ones, as after a merge. In a cluster,
@@ -296,7 +298,7 @@ impl StoreState {
     /// Replaces all shards that queries read.
     pub(crate) fn set_shards(&mut self, shards: &[Arc<ShardMeta>]) {
         (self.shards, self.tenants) = Default::default();
-        self.removal_epoch += 1;
+        self.replacements += 1;
         self.change_shards(&[], shards);
     }
 
@@ -312,7 +314,9 @@ impl StoreState {
                 .for_each(|it| changes.entry(&it.tenant).or_default()[side].push(it.clone()));
         }
         for (tenant, [removed, added]) in changes {
-            self.removal_epoch += u64::from(!keeps_records(&removed, &added));
+            if !keeps_records(&removed, &added) {
+                *self.removals.entry(tenant.clone()).or_default() += 1;
+            }
             let own = self.tenants.remove(tenant).unwrap_or_default().changed(&removed, &added);
             self.tenants.extend((!own.is_empty()).then(|| (tenant.clone(), Arc::new(own))));
         }
@@ -321,6 +325,11 @@ impl StoreState {
             Some(only) if self.tenants.len() == 1 => only.clone(),
             _ => Arc::new(self.shards.changed(removed, added)),
         };
+    }
+
+    /// A number that grows whenever stored records of a tenant may have been removed.
+    pub(crate) fn removal_epoch(&self, tenant: &Tenant) -> u64 {
+        self.replacements + self.removals.get(tenant).copied().unwrap_or(0)
     }
 
     /// The tenants that have shards.

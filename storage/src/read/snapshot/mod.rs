@@ -220,7 +220,7 @@ impl Snapshot {
         Snapshot {
             origin: Some(Origin {
                 tenant: tenant.clone(),
-                removal_epoch: state.removal_epoch,
+                removal_epoch: state.removal_epoch(tenant),
                 sources: (batches.len(), shards.len()),
             }),
             batches,
