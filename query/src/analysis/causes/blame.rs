@@ -11,6 +11,7 @@ use std::ops::Range;
 use indexmap::IndexMap;
 
 use super::delays::Usual;
+use super::errors::NOT_FOUND;
 use super::finding::{Blame, Culprit, Finding, Symptom};
 use super::labels::{Label, Labels, Narrowed, Part, Side};
 use super::names::Name;
@@ -349,12 +350,21 @@ impl Question<'_> {
         match code {
             _ if is_denied && self.side == Side::Way => -0.5,
             Some(code) if INVALID.contains(&code) => -1.0,
-
+            Some(NOT_FOUND) if self.has_new_operation() => -1.0,
             Some(400..500) => 1.5,
             Some(_) => 3.5,
             None if self.side == Side::Work => 3.5,
             None => 1.5,
         }
+    }
+
+    /// Whether the last hurt visit asks its service for something that nobody did in the baseline.
+    fn has_new_operation(&self) -> bool {
+        let rise = &self.finding.rise;
+        let Some(own) = rise.hurt.last().map(|it| self.timeline.visit(it)) else { return false };
+        let mut usual =
+            rise.baseline.clone().flat_map(|at| &self.timeline.requests[at as usize].visits);
+        usual.all(|visit| (visit.service, visit.operation) != (own.service, own.operation))
     }
 
     /// Whether a version has come with the finding.

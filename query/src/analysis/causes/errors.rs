@@ -32,7 +32,7 @@ const RARE_BY_CHANCE_MAX: f64 = 0.25;
 /// The errors of one operation stand for those of its service if they are this share of them.
 const OF_OPERATION_SHARE: f64 = 0.9;
 
-const NOT_FOUND: u16 = 404;
+pub(super) const NOT_FOUND: u16 = 404;
 
 type ByKey<K, V> = IndexMap<K, V, ahash::RandomState>;
 
@@ -217,8 +217,9 @@ fn is_stray_traffic(timeline: &Timeline, rise: &Rise) -> bool {
     let seconds = timeline.seconds(&(first.request..last.request + 1));
     let usual = (rise.usual.trials - rise.usual.marks) / timeline.seconds(&rise.baseline);
     let lost = usual * seconds - (rise.during.trials - rise.during.marks);
+    let by_chance = 2.0 * (usual * seconds).sqrt();
     rise.hurt.iter().all(|it| is_stray(it) && !timeline.failures(it).is_empty())
-        && lost < rise.during.marks / 2.0
+        && lost < by_chance.max(rise.during.marks / 2.0)
 }
 
 /// The errors that no earlier time has, and no other finding. Systems that have many errors only

@@ -1,21 +1,35 @@
 //! Blames the address that the errors of a service name. A call that has no span has no row, so no
 //! label stands for its target.
 
+use std::ops::Range;
+
 use super::finding::{Blame, Culprit, Finding};
 use super::names::Name;
-use super::request::Call;
+use super::request::{Call, Step};
 use super::rows::percentile;
 use super::timeline::{Point, Timeline};
-use crate::analysis::error_text::Address;
+use crate::analysis::error_text::{Address, kind_of_host};
+use crate::response::CulpritKind;
 
 /// The fault of a service that only logs may be in a call that it does not log.
 const LOGGED_PROBABILITY_MAX: f64 = 0.85;
 
+/// A service to which calls fail.
+struct FailedCallee {
+    service: Name,
+    /// The address that the errors of these calls name.
+    address: Option<Name>,
+    window: Range<u32>,
+}
+
 pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
     let addresses = Vec::from_iter(findings.iter().map(|it| named_address(timeline, it)));
     let of_callees = findings.iter().zip(&addresses).filter(|(it, _)| it.is_on_the_way());
-    let callees =
-        Vec::from_iter(of_callees.filter_map(|(it, address)| Some(((*address)?, it.service))));
+    let callees = Vec::from_iter(of_callees.map(|(it, address)| FailedCallee {
+        service: it.service,
+        address: *address,
+        window: it.window(),
+    }));
     let mut blamed = Vec::new();
     for (finding, address) in findings.iter_mut().zip(&addresses) {
         let Blame { culprit, version, instance, .. } = finding.blame;
@@ -63,13 +77,13 @@ fn named_address(timeline: &Timeline, finding: &Finding) -> Option<Name> {
     most.filter(|address| timeline.service_of(*address).is_none())
 }
 
-/// The service at an address: by the lines of a proxy, by the `callees` of other failed calls to
-/// it, or because it is still at work when the hurt visits time out.
+/// The service at an address: by the lines of a proxy, by the `callees` of other failed calls,
+/// or because it is still at work when the hurt visits time out.
 fn service_at(
     timeline: &Timeline,
     finding: &Finding,
     address: Name,
-    callees: &[(Name, Name)],
+    callees: &[FailedCallee],
 ) -> Option<Name> {
     // A healthy callee may take most of a visit too, but it fits into a usual visit.
     let mut usual = Vec::from_iter(finding.earlier.iter().map(|it| timeline.visit(it).duration_ns));
@@ -84,7 +98,22 @@ fn service_at(
         let callee = called.find(|callee| callee.duration_ns > least_ns);
         callee.filter(|_| has_timed_out).map(|callee| callee.service)
     };
-    let of_others = || callees.iter().find(|(own, _)| *own == address).map(|(_, callee)| *callee);
+
+    // Another client may not log the address. Then the hurt visits lack their usual call to it.
+    let text = timeline.names.text(address);
+    let is_bare = Address::of(text).is_numeric() && kind_of_host(text) == CulpritKind::Partner;
+    let is_missed = |callee: &&FailedCallee| {
+        let step = Step::Callee(callee.service);
+        is_bare
+            && callee.window.start < finding.window().end
+            && finding.window().start < callee.window.end
+            && finding.usually_calls(timeline, callee.service)
+            && finding.rise.hurt.iter().all(|point| !timeline.visit(point).steps.contains(&step))
+    };
+    let of_others = || {
+        let at_address = callees.iter().find(|callee| callee.address == Some(address));
+        at_address.or_else(|| callees.iter().find(is_missed)).map(|callee| callee.service)
+    };
     let known = timeline.callee_at(finding.service, address).or_else(of_others);
     known.or_else(|| majority(finding.rise.hurt.iter().map(slow_callee)))
 }

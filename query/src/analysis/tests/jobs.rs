@@ -126,6 +126,17 @@ fn a_worker_that_fails_only_the_jobs_of_one_sender_is_the_culprit() {
 }
 
 #[test]
+fn responses_of_404_are_an_incident_only_if_good_requests_are_clearly_fewer() {
+    for (one_in, is_incident) in [(11, false), (3, true)] {
+        let causes = causes_of(|request| match request.number % one_in {
+            0 => request.answer("404", 20),
+            _ => request.succeed(),
+        });
+        assert_eq!(!causes.is_empty(), is_incident, "{causes:#?}");
+    }
+}
+
+#[test]
 fn a_few_new_errors_after_a_short_past_with_rejections_are_chance() {
     let logs = |number: u32| {
         let mut request = Request { number, service: "orders", logs: Vec::new() };

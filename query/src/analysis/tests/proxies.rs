@@ -212,3 +212,32 @@ fn only_a_real_timeout_belongs_to_the_database_that_another_service_cannot_reach
         assert_eq!(services, expected, "{causes:#?}");
     }
 }
+
+#[test]
+fn an_unknown_address_is_the_usual_callee_that_others_cannot_reach() {
+    let cause = cause_of(|request| {
+        if request.entry() == "orders" {
+            request.fail("orders", "connect ECONNREFUSED 10.96.0.5:80");
+            request.answer("nginx", "500");
+        } else {
+            request.answer("nginx", "502");
+        }
+        true
+    });
+    assert_eq!(cause.service, "stock", "{cause:#?}");
+}
+
+#[test]
+fn a_caller_that_asks_for_an_unknown_path_is_the_culprit() {
+    let cause = cause_of(|request| {
+        if request.entry() == "orders" {
+            let line =
+                [("method", "POST"), ("path", "/charge"), ("status", "404"), ("duration_ms", "9")];
+            request.log("stock", 25, Severity::INFO, &line);
+            request.answer("orders", "500");
+            request.answer("nginx", "500");
+        }
+        request.entry() == "orders"
+    });
+    assert_eq!(cause.service, "orders", "{cause:#?}");
+}

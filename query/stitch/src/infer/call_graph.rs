@@ -73,6 +73,8 @@ pub(super) struct Timing {
     pub(super) began_after: u32,
     /// It began while the caller was at work.
     pub(super) began_during: u32,
+    /// The same without room for rounding, within which a quick request makes several calls.
+    pub(super) began_before_end: u32,
     /// It also ended in that time, and was not the longer one.
     pub(super) ended_during: u32,
     /// The caller wrote the last message before it began.
@@ -111,6 +113,7 @@ impl CallGraph {
                 timing.requests += 1;
                 timing.began_after += u32::from(callee.begins_after(caller));
                 timing.began_during += u32::from(callee.begins_during(caller));
+                timing.began_before_end += u32::from(callee.begins_before_end_of(caller));
                 timing.ended_during += u32::from(callee.lies_within(caller));
                 timing.followed_message +=
                     u32::from(last.is_some() && last_message(caller) == last);
@@ -186,6 +189,11 @@ impl Piece {
         self.begins_after(other) && self.time.start.since(other.time.end) <= ROUNDING_NS
     }
 
+    fn begins_before_end_of(&self, other: &Piece) -> bool {
+        let in_ms = |time: UnixNanos| time.since(UnixNanos(0)) / MILLISECOND_NS;
+        self.begins_after(other) && in_ms(self.time.start) <= in_ms(other.time.end)
+    }
+
     pub(super) fn begins_after_end_of(&self, other: &Piece) -> bool {
         other.time.end.since(self.time.start) <= ROUNDING_NS
     }
@@ -205,7 +213,7 @@ impl Piece {
     }
 
     /// The time of its last log up to a time that is no response.
-    pub(super) fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
+    fn last_message(&self, tree: &Tree, until: UnixNanos) -> Option<UnixNanos> {
         let logs = tree.nodes[self.node].logs.iter();
         let messages = logs.filter(|log| log.access.is_none() && !log.is_response);
         messages.map(|log| log.time).filter(|time| time.since(until) <= ROUNDING_NS).max()

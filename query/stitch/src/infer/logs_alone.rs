@@ -226,7 +226,7 @@ fn usual_caller(tree: &Tree, graph: &Timings, pieces: &[&Piece], callee: &Piece)
         let inference = Inference::placed("", &because, 0.9);
         return Some(Caller { node: caller.node, inference, sends_job: false });
     }
-    if node.access.is_some() { None } else { sender_of_job(tree, graph, &earlier, callee) }
+    if node.access.is_some() { None } else { sender_of_job(tree, graph, &earlier) }
 }
 
 /// Whether a piece usually waits for another one.
@@ -244,13 +244,9 @@ fn waits(tree: &Tree, graph: &Timings, caller: &Piece, callee: &Piece, timing: T
 }
 
 /// The piece that has sent a job for which nobody waits. A proxy sends none.
-fn sender_of_job(
-    tree: &Tree,
-    graph: &Timings,
-    earlier: &[(&Piece, Timing)],
-    job: &Piece,
-) -> Option<Caller> {
+fn sender_of_job(tree: &Tree, graph: &Timings, earlier: &[(&Piece, Timing)]) -> Option<Caller> {
     let applications = earlier.iter().filter(|(piece, _)| !piece.is_proxy);
+    let at_work = applications.clone().filter(|(_, it)| it.has(it.began_before_end, OFTEN));
 
     // Of applications that work one after the other, the last one is the nearest to the job.
     let is_last =
@@ -258,16 +254,6 @@ fn sender_of_job(
     let last_writer = applications.clone().find(|(_, it)| it.has(it.followed_message, MOSTLY));
     let last_writer = last_writer.filter(|(piece, _)| piece.is_request || is_last(piece));
     let mut last = applications.clone().filter(|(piece, _)| is_last(piece));
-
-    // In a quick request, rounding lets a callee seem at work that has answered before that message.
-    let has_answered = |piece: &Piece| {
-        let writer = last_writer.filter(|(writer, _)| writer.node != piece.node);
-        let message = writer.and_then(|(writer, _)| writer.last_message(tree, job.time.start));
-        message.is_some_and(|time| time >= piece.time.end)
-    };
-    let is_at_work =
-        |(piece, it): &&(&Piece, Timing)| it.has(it.began_during, OFTEN) && !has_answered(piece);
-    let at_work = applications.clone().filter(is_at_work);
     let (sender, because, confidence) = match (innermost(tree, graph, at_work), last_writer) {
         (Some((sender, _)), _) => (sender, "is often still at work when it begins", 0.8),
         (None, Some((sender, _))) => (*sender, "usually logs last before it begins", 0.6),

@@ -273,6 +273,21 @@ fn a_callee_that_has_just_answered_is_not_the_sender_of_a_job() {
 }
 
 #[test]
+fn a_caller_that_logs_just_after_the_sender_of_a_job_is_not_its_sender() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        served(&mut shop, "gateway", "/buy", 101, 23);
+        served(&mut shop, "orders", "/new", 103, 20);
+        shop.log("gateway", 123, "checkout complete");
+        shop.log("worker", 123 + number % 2, "job started").log("worker", 170, "job done");
+        shop
+    };
+    for callers in callers_with_graph(request) {
+        assert_eq!(callers, ["gateway > orders", "orders > worker"]);
+    }
+}
+
+#[test]
 fn the_retry_of_a_job_stands_beside_its_first_run() {
     let request = |number: i64| {
         let mut shop = quick_request(number);
