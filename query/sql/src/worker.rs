@@ -9,7 +9,7 @@ use tonic::service::Routes;
 
 use crate::distributed::QueryPeers;
 use crate::execute::Executor;
-use crate::steps::{FirstRows, FoldFunction, OperationFunction};
+use crate::steps::{FoldFunction, OperationFunction};
 use crate::{json, numbers};
 
 impl Executor {
@@ -32,6 +32,5 @@ fn add_functions(session: &mut SessionStateBuilder) {
     let of_sql = json::functions().chain(numbers::functions()).map(Arc::new);
     let scalar = of_sql.chain([OperationFunction::of_worker()]);
     session.scalar_functions().get_or_insert_default().extend(scalar);
-    let aggregate = FoldFunction::of_worker().chain([Arc::new(FirstRows.into())]);
-    session.aggregate_functions().get_or_insert_default().extend(aggregate);
+    session.aggregate_functions().get_or_insert_default().extend(FoldFunction::of_worker());
 }

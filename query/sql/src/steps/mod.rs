@@ -9,7 +9,7 @@ mod pipeline;
 use needle_language::tree;
 
 use self::compile::Planner;
-pub(crate) use self::compute::{FirstRows, FoldFunction, OperationFunction};
+pub(crate) use self::compute::{FoldFunction, OperationFunction};
 pub use self::covered::covered_time;
 pub use self::journeys::*;
 pub use self::pipeline::*;

@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use datafusion::common::{Column, Result, UnnestOptions};
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, SortExpr, ident};
+use datafusion::functions_window::expr_fn::row_number;
+use datafusion::logical_expr::{
+    Expr, ExprFunctionExt as _, LogicalPlan, LogicalPlanBuilder, SortExpr, ident, lit,
+};
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::Predicate;
 use needle_storage::{RecordColumn, TableColumn};
 
 use crate::columns::{ColumnKind, NamedColumn};
-use crate::steps::compute::FirstRows;
 use crate::steps::journeys::Seeds;
 use crate::steps::tree::{ColumnId, Step};
 use crate::table_provider::{QuerySource, RecordsTable};
@@ -68,7 +70,7 @@ enum Operator {
     Extend(Expr),
     Unnest(Vec<String>),
     First { order: Vec<SortExpr>, count: usize },
-    FirstOfEach { keys: Vec<Expr>, order: Vec<SortExpr>, count: usize },
+    FirstOfEach { keys: Vec<Expr>, order: Vec<SortExpr>, count: usize, name: String },
 }
 
 /// A column of a plan, or an expression over its columns.
@@ -222,9 +224,10 @@ impl Plan {
 
     /// Keeps the first rows in an order, of all rows or of each group.
     pub(super) fn limit(&mut self, order: Vec<SortExpr>, count: usize, keys: Vec<Expr>) {
+        let name = format!("made {}", self.operators.len());
         self.operators.push(match keys.is_empty() {
             true => Operator::First { order, count },
-            false => Operator::FirstOfEach { keys, order, count },
+            false => Operator::FirstOfEach { keys, order, count, name },
         });
     }
 
@@ -261,36 +264,15 @@ impl Plan {
                 Operator::Extend(column) => extended(plan, column)?,
                 Operator::Unnest(lists) => unnested(plan, lists)?,
                 Operator::First { order, count } => sorted(plan, order)?.limit(0, Some(count))?,
-                Operator::FirstOfEach { keys, order, count } => {
-                    first_of_each(plan, keys, order, count)?
+                Operator::FirstOfEach { keys, order, count, name } => {
+                    let place = row_number().partition_by(keys).order_by(order).build()?;
+                    plan.window([place.alias(&name)])?
+                        .filter(ident(name).lt_eq(lit(count as u64)))?
                 }
             };
         }
         Ok(plan)
     }
-}
-
-/// The first rows in an order, of each group with the same keys.
-fn first_of_each(
-    plan: LogicalPlanBuilder,
-    keys: Vec<Expr>,
-    order: Vec<SortExpr>,
-    count: usize,
-) -> Result<LogicalPlanBuilder> {
-    const ROWS: &str = "rows";
-    let columns = plan.schema().columns();
-    let first_field = order.len();
-    let keys = keys.into_iter().enumerate().map(|(at, key)| key.alias(format!("key {at}")));
-    let rows = FirstRows::call(count, order, columns.iter().cloned().map(Expr::Column).collect());
-    let lists = plan.aggregate(keys, [rows.alias(ROWS)])?.project([ident(ROWS)])?;
-
-    // The first step makes a row of each struct, and the second a column of each field.
-    let structs = unnested(lists, vec![ROWS.to_owned()])?;
-    let fields = unnested(structs, vec![ROWS.to_owned()])?;
-    fields.project((first_field..).zip(columns).map(|(place, column)| {
-        let field = ident(format!("{ROWS}.{}", FirstRows::field_name(place)));
-        field.alias_qualified(column.relation, column.name)
-    }))
 }
 
 /// The rows with one more column.

@@ -293,10 +293,10 @@ impl GroupsAccumulator for Groups {
 
 /// The function of an aggregation without groups. DataFusion asks it for its result or its state
 /// once.
-pub(super) struct OneGroup(Box<dyn GroupsAccumulator + Sync>);
+struct OneGroup(Box<dyn GroupsAccumulator + Sync>);
 
 impl OneGroup {
-    pub(super) fn new(mut groups: Box<dyn GroupsAccumulator + Sync>) -> Result<OneGroup> {
+    fn new(mut groups: Box<dyn GroupsAccumulator + Sync>) -> Result<OneGroup> {
         // The group has a result even without rows.
         groups.merge_batch(&[new_empty_array(&DataType::BinaryView)], &[], 1)?;
         Ok(OneGroup(groups))
