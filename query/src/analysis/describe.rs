@@ -36,7 +36,7 @@ pub(super) fn cause(
     let errors = incident.findings.iter().filter_map(|it| Some((it, it.failure(timeline)?)));
     let is_own = |finding: &Finding| finding.blame.culprit == first.blame.culprit;
     let errors = errors.filter(|(finding, failure)| is_own(finding) || failure.has_text);
-    let error = errors.min_by_key(|(it, failure)| (!failure.has_text, it.is_warning(timeline)));
+    let error = errors.min_by_key(|(_, failure)| (!failure.has_text, failure.is_warning()));
     let error = error.map(|(finding, _)| finding);
     // A service that falls silent with a bare address is often what listens there.
     let is_bare = error_text::Address::of(&text(first.blame.culprit.name())).is_numeric();

@@ -15,8 +15,9 @@ use needle_storage::model::{
 };
 
 use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
-use super::error_text::{self, Address};
+use super::error_text::{self, Address, kind_of_host};
 use crate::output::record_error::RecordError;
+use crate::response::CulpritKind;
 use crate::stitch::URL_KEYS;
 use crate::stitch::peer_names::authority_of;
 
@@ -211,6 +212,57 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         }
     }
 
+    /// The failed call that a warning names with its address. A pool that cannot connect may only
+    /// warn, while its requests fail with a timeout that names nothing.
+    pub(super) fn warning(&self, row: usize, names: &mut Names) -> Option<Failure> {
+        let record = (self.view.severity(row) >= Severity::WARN).then(|| self.view.record(row))?;
+        let error = RecordError::of(&record);
+
+        // Clients also warn about what no request waits for, such as a collector of metrics.
+        let is_of_store = |it: Address<'_>| kind_of_host(&it.to_string()) != CulpritKind::Partner;
+        let is_of_call = |text: &str| {
+            error_text::is_unanswered(&text.to_lowercase())
+                && Address::in_error(text).is_some_and(is_of_store)
+        };
+        let names_call =
+            is_of_call(error.message()) || error.reason().is_some_and(|it| is_of_call(&it));
+        names_call
+            .then(|| self.failure(row, (FailureKind::Logged, FailureSign::Warning), None, names))
+    }
+
+    /// The failure of a matching record. `code` is the status of its response.
+    fn failure(
+        &self,
+        row: usize,
+        (kind, sign): (FailureKind, FailureSign),
+        code: Option<u16>,
+        names: &mut Names,
+    ) -> Failure {
+        let view = self.view;
+        let of_code = code.filter(|_| kind != FailureKind::Logged);
+        let statement = names.of(&of_code.map(|code| format!("HTTP {code}")).unwrap_or_default());
+        let mut failure = Failure {
+            group: statement,
+            statement,
+            has_text: false,
+            reason: Name::NONE,
+            address: Name::NONE,
+            url_path: Name::NONE,
+            kind,
+            sign,
+            code,
+            is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code)),
+            is_fatal: false,
+            is_new: self.new_errors.contains(&view.record_id(row)),
+            record: (view.record_id(row), view.time(row)),
+            is_match: true,
+        };
+        if kind == FailureKind::Logged || !matches!(sign, FailureSign::Code(_)) {
+            add_texts(&mut failure, &view.record(row), names);
+        }
+        failure
+    }
+
     /// The failure by the status of a span or of a response, and the error that it reports beside.
     fn failures(
         &self,
@@ -220,31 +272,8 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
-        let mut failure = |kind, sign| {
-            let of_code = code.filter(|_| kind != FailureKind::Logged);
-            let statement =
-                names.of(&of_code.map(|code| format!("HTTP {code}")).unwrap_or_default());
-            let mut failure = Failure {
-                group: statement,
-                statement,
-                has_text: false,
-                reason: Name::NONE,
-                address: Name::NONE,
-                url_path: Name::NONE,
-                kind,
-                sign,
-                code,
-                is_overload: code.is_some_and(|code| OVERLOAD_CODES.contains(&code)),
-                is_fatal: false,
-                is_new: self.new_errors.contains(&view.record_id(row)),
-                record: (view.record_id(row), view.time(row)),
-                is_match,
-            };
-            if kind == FailureKind::Logged || !matches!(sign, FailureSign::Code(_)) {
-                add_texts(&mut failure, &view.record(row), names);
-            }
-            failure
-        };
+        let mut failure =
+            |kind, sign| Failure { is_match, ..self.failure(row, (kind, sign), code, names) };
         let of_code =
             code.map(|code| if code < 500 { FailureKind::Rejected } else { FailureKind::Status });
         let has_error = match view.signal {
@@ -262,9 +291,6 @@ impl<'v, 'a> DetailReader<'v, 'a> {
                 let sign = match view.signal {
                     Signal::Spans => has_error.then_some(FailureSign::Exception),
                     Signal::Logs if has_error => Some(FailureSign::Level),
-                    Signal::Logs if code.is_none() && view.severity(row) >= Severity::WARN => {
-                        names_failed_call(&view.record(row)).then_some(FailureSign::Warning)
-                    }
                     // pino-http logs a failed request with its `err` at the level info, unless
                     // `customLogLevel` is set (its README).
                     Signal::Logs => code
@@ -276,16 +302,6 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             }
         }
     }
-}
-
-/// Whether a record has the address of a call without an answer. A pool that cannot connect may
-/// only warn, while its requests fail with a timeout that names nothing.
-fn names_failed_call(record: &Record) -> bool {
-    let error = RecordError::of(record);
-    let is_of_call = |text: &str| {
-        error_text::is_unanswered(&text.to_lowercase()) && Address::in_error(text).is_some()
-    };
-    is_of_call(error.message()) || error.reason().is_some_and(|reason| is_of_call(&reason))
 }
 
 /// Adds what a record says about its error.

@@ -178,6 +178,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
             for row in rows.iter().map(|row| *row as usize) {
                 let Details { process, customer, failure, error, .. } =
                     reader.read(row, true, names);
+                let reported = error.or(failure).or_else(|| reader.warning(row, names));
                 let time = view.time(row);
                 let duration_ns = durations.get(row).unwrap_or(0);
                 let visit = Visit {
@@ -189,7 +190,7 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                     duration_ns,
                     own_ns: duration_ns,
                     records: 1,
-                    failures: Vec::from_iter(error.or(failure)),
+                    failures: Vec::from_iter(reported),
                     has_failed: error.or(failure).is_some(),
                     has_broken: failure.is_some_and(|failure| !failure.is_rejection()),
                     ..Visit::default()

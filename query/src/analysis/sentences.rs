@@ -229,7 +229,12 @@ fn error(timeline: &Timeline, finding: &Finding, example: Option<&Record>) -> Op
         if failure.address.is_some() && all.all(|other| other.address == failure.address) {
             return Some(format!("{status} for {}", timeline.names.text(failure.address)));
         }
-        return Some(status.to_owned());
+
+        // An operation that the baseline lacks has no finding of its own.
+        let operation = finding.only_operation(timeline).filter(|it| *it != finding.operation);
+        let operation = operation.filter(|_| failure.kind == FailureKind::Rejected);
+        let operation = operation.map(|it| format!(" for {}", quoted(timeline.names.text(it))));
+        return Some(format!("{status}{}", operation.unwrap_or_default()));
     }
     let error = RecordError::of(example?);
     let message = short_message(example?.common(), error.message());

@@ -102,7 +102,7 @@ fn note_on_sample(answer: &WhyAnswer, is_filtered: bool) -> Option<String> {
 /// The errors that began in a visit or in its calls.
 fn errors_of(visit: &Visit) -> impl Iterator<Item = &Failure> {
     let of_calls = visit.outside_calls.iter().filter_map(|call| call.failure.as_ref());
-    visit.failures.iter().chain(of_calls).filter(|failure| !failure.is_rejection())
+    visit.failures.iter().chain(of_calls).filter(|it| !it.is_rejection() && !it.is_warning())
 }
 
 /// Names the services that fail often. They are no cause, because they do so in the baseline too.

@@ -358,13 +358,14 @@ impl Question<'_> {
         }
     }
 
-    /// Whether the last hurt visit asks its service for something that nobody did in the baseline.
+    /// Whether the hurt visits ask their service for one thing that nobody did in the baseline. A
+    /// path with a name in it is new each time.
     fn has_new_operation(&self) -> bool {
-        let rise = &self.finding.rise;
-        let Some(own) = rise.hurt.last().map(|it| self.timeline.visit(it)) else { return false };
+        let Question { timeline, finding, .. } = self;
+        let requests = finding.rise.baseline.clone().map(|at| &timeline.requests[at as usize]);
         let mut usual =
-            rise.baseline.clone().flat_map(|at| &self.timeline.requests[at as usize].visits);
-        usual.all(|visit| (visit.service, visit.operation) != (own.service, own.operation))
+            requests.flat_map(|it| &it.visits).filter(|it| it.service == finding.service);
+        finding.only_operation(timeline).is_some_and(|own| usual.all(|it| it.operation != own))
     }
 
     /// Whether a version has come with the finding.

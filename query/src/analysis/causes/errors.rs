@@ -50,7 +50,7 @@ enum Mark {
         group: Name,
         is_harmless: bool,
     },
-    /// Any failure that is not harmless.
+    /// Any failure that is not harmless, and no warning.
     Any,
     Unanswered,
 }
@@ -142,9 +142,12 @@ fn outcomes(timeline: &Timeline) -> ByKey<(Name, Scope), Outcomes> {
                 let outcomes = all.entry((own.service, scope)).or_default();
                 add_point(&mut outcomes.trials, point);
                 let mut add = |mark| add_point(outcomes.marks.entry(mark).or_default(), point);
-                for mark in timeline.failures(&point).iter().map(mark_of) {
+                for failure in timeline.failures(&point) {
+                    let mark = mark_of(failure);
                     add(mark);
-                    if matches!(mark, Mark::Failure { is_harmless: false, .. }) {
+                    if matches!(mark, Mark::Failure { is_harmless: false, .. })
+                        && !failure.is_warning()
+                    {
                         add(Mark::Any);
                     }
                 }

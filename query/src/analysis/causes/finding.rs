@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use needle_storage::model::UnixNanos;
 
 use super::names::Name;
-use super::request::{Failure, FailureKind, FailureSign, Step};
+use super::request::{Failure, FailureKind, Step};
 use super::rise::{Marks, Rise, among};
 use super::rows::{CallKey, Measure, percentile};
 use super::shown::{Party, ShownRows};
@@ -223,8 +223,14 @@ impl Finding {
         self.earlier.iter().any(|point| timeline.visit(point).steps.contains(&Step::Callee(callee)))
     }
 
+    /// The operation of its hurt visits, if they all have the same.
+    pub(crate) fn only_operation(&self, timeline: &Timeline) -> Option<Name> {
+        let mut all = self.rise.hurt.iter().map(|point| timeline.visit(point).operation);
+        all.next().filter(|first| first.is_some() && all.all(|other| other == *first))
+    }
+
     pub(crate) fn is_warning(&self, timeline: &Timeline) -> bool {
-        self.failure(timeline).is_some_and(|failure| failure.sign == FailureSign::Warning)
+        self.failure(timeline).is_some_and(Failure::is_warning)
     }
 
     /// Whether it is no incident by itself. Clients warn and try again in each rolling release.

@@ -69,7 +69,8 @@ fn source(
     for (series, points) in table.series.iter().filter(|(series, _)| is_wanted(series)) {
         for_each_rate(timeline, finding, points, |point, rates| {
             // A retry may be in another series, if its caller is only inferred.
-            if !counted.insert((series.service, series.measure, point.request, rates.read)) {
+            let is_of_baseline = rates.read == 0;
+            if !counted.insert((series.service, series.measure, point.request, is_of_baseline)) {
                 return;
             }
             let request = timeline.request(point);

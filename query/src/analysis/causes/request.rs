@@ -107,7 +107,8 @@ pub(crate) enum FailureKind {
 pub(crate) enum FailureSign {
     SpanStatus,
     Level,
-    /// A warning with the address of a failed call. It only tells the culprit of other symptoms.
+    /// A warning without ids that has the address of a failed call. It only tells the culprit of
+    /// other symptoms.
     Warning,
     Exception,
     /// The status of an HTTP response.
@@ -378,6 +379,10 @@ fn mark_fatal_rejections(visits: &mut [Visit]) {
 }
 
 impl Failure {
+    pub(crate) fn is_warning(&self) -> bool {
+        self.sign == FailureSign::Warning
+    }
+
     /// Whether a response has a status of 4xx.
     pub(crate) fn is_rejection(&self) -> bool {
         self.kind != FailureKind::Logged && self.code.is_some_and(|code| code < 500)

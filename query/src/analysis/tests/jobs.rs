@@ -88,6 +88,8 @@ fn the_address_in_a_warning_is_the_culprit_of_timeouts_that_name_nothing() {
         request.time_out();
         if request.number % 10 < 2 {
             request.warn(REFUSED);
+        } else {
+            request.warn("dial tcp statsd:8125: connect: connection refused");
         }
     });
     assert_eq!((cause.service.as_str(), cause.requests), ("10.0.0.7:5432", 300), "{cause:#?}");
@@ -103,6 +105,22 @@ fn warnings_beside_good_requests_are_no_incident() {
         request.warn(REFUSED);
     });
     assert!(causes.is_empty(), "{causes:#?}");
+}
+
+#[test]
+fn the_warning_of_a_request_hides_neither_its_failure_nor_its_delay() {
+    for (status, duration_ms, words) in [("500", 20, "fails"), ("200", 920, "is slow")] {
+        let cause = cause_of(|request| {
+            if request.service == "scans" {
+                return request.succeed();
+            }
+            request.log("orders", 10, Severity::WARN, "connect ETIMEDOUT 10.0.0.8:6379");
+            request.answer(status, duration_ms);
+            request.log("worker", duration_ms - 1, Severity::INFO, "job started");
+            request.log("worker", duration_ms + 20, Severity::INFO, "job ended");
+        });
+        assert!(cause.summary.contains(words), "{cause:#?}");
+    }
 }
 
 #[test]

@@ -240,4 +240,5 @@ fn a_caller_that_asks_for_an_unknown_path_is_the_culprit() {
         request.entry() == "orders"
     });
     assert_eq!(cause.service, "orders", "{cause:#?}");
+    assert!(cause.summary.contains("POST /charge"), "{cause:#?}");
 }
