@@ -45,7 +45,7 @@ use rows::RowRead;
 
 /// Up to this many rows are read with point reads, however many others their pages have. This also
 /// covers all rows of the one or two pages that an id may be in, because setting up the crate's
-/// decoders costs more than this many point reads.
+/// decoders costs more than this many point reads. A search of JSON lines is the exception.
 const PICKED_ROWS_MAX: u64 = 4_096;
 /// More rows are read with point reads if they are at most one in this many of their pages;
 /// otherwise decoding whole pages costs less.
