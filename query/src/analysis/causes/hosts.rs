@@ -37,11 +37,12 @@ pub(super) fn assign(timeline: &Timeline, findings: &mut [Finding]) {
             let known = timeline.callee_at(finding.service, address);
             let known = known.or(callees.get(&address).copied());
             let callee = known.or_else(|| busy_callee(timeline, finding));
-            let target = target_at(timeline, finding, address, &addresses);
-            finding.blame = match (callee, target) {
-                (Some(callee), _) => Blame::inferred(Culprit::Service(callee)),
-                (None, Some(it)) => Blame { culprit: Culprit::Target(it), ..finding.blame },
-                (None, None) => Blame::inferred(own),
+            finding.blame = if let Some(callee) = callee {
+                Blame::inferred(Culprit::Service(callee))
+            } else if let Some(target) = target_at(timeline, finding, address, &addresses) {
+                Blame { culprit: Culprit::Target(target), ..finding.blame }
+            } else {
+                Blame::inferred(own)
             };
         }
     }

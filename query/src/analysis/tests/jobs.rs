@@ -224,3 +224,18 @@ fn like_errors_without_an_address_do_not_hide_it() {
     });
     assert_eq!(cause.service, "10.0.0.7:5432", "{cause:#?}");
 }
+
+#[test]
+fn a_bug_of_a_service_does_not_hide_an_address_that_refuses_it() {
+    let causes = causes_of(|request| {
+        let error = match (request.service, request.number % 10) {
+            ("orders", 0..6) => "KeyError: 'region'",
+            ("orders", 6) if request.number >= FIRST_BAD + 100 => REFUSED,
+            _ => return request.succeed(),
+        };
+        request.log(request.service, 10, Severity::ERROR, error);
+        request.answer("500", 20);
+    });
+    let culprits = Vec::from_iter(causes.iter().map(|cause| cause.service.as_str()));
+    assert_eq!(culprits, ["orders", "10.0.0.7:5432"], "{causes:#?}");
+}
