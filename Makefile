@@ -253,7 +253,7 @@ corruption: ## damaged data folders; FLIPS=10000 SEED=1 DURATION=600
 	@FLIPS=$(or $(FLIPS),10000) SEED=$(SEED) DURATION=$(DURATION) $(DEV) $(CARGO) test --workspace --test corruption -- --include-ignored --nocapture
 
 fuzz: ## arbitrary bytes for every reader, guided by coverage; TARGET=query RUNS=1000000 SEED=1 DURATION=600, INPUT=file; PROFILE=dev shares the dependencies of the tests
-	@$(DEV_COMMIT) CARGO=$(CARGO) PROFILE=$(PROFILE) TARGET="$(TARGET)" RUNS=$(RUNS) SEED=$(SEED) DURATION=$(DURATION) INPUT="$(INPUT)" sh tests/fuzz/run.sh
+	@$(if $(IS_DEV),$(DEV),$(DEV_COMMIT)) CARGO=$(CARGO) PROFILE=$(PROFILE) TARGET="$(TARGET)" RUNS=$(RUNS) SEED=$(SEED) DURATION=$(DURATION) INPUT="$(INPUT)" sh tests/fuzz/run.sh
 
 readers: build ## old and new DuckDB, pyarrow, pandas, Polars and Spark read new shards; needs Java 17
 	@for age in old new; do venv=$$(sh deploy/dist/venv.sh tools/readers-$$age tests/readers/$$age.txt) \
