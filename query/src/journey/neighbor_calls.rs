@@ -16,8 +16,8 @@ use needle_storage::{ColumnScan, Coverage, ExcludedRecords, ReadError, ReusableR
 use super::neighbors::NeighborReader;
 use crate::limits::{NEIGHBOR_RECORDS_MAX, NEIGHBORS_CACHED_MAX};
 use crate::stitch::{
-    CallGraph, CollectedRecords, RequestKind, StitchOptions, StitchedJourney, is_weak,
-    learn_call_graph, stitch,
+    CallGraph, CollectedRecords, OffsetObservation, RequestKind, StitchOptions, StitchedJourney,
+    is_weak, learn_call_graph, stitch,
 };
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -66,9 +66,10 @@ impl CallGraphs {
         id: &str,
         collected: &mut CollectedRecords,
         options: StitchOptions,
+        offsets: Arc<Vec<OffsetObservation>>,
     ) -> Result<Option<StitchedJourney>, ReadError> {
         let mut failure = None;
-        let stitched = stitch(id, collected, options, Arc::default(), &mut |kind| {
+        let stitched = stitch(id, collected, options, offsets, &mut |kind| {
             self.of(read, kind).map_err(|error| failure = Some(error)).ok()
         });
         failure.map_or(Ok(stitched), Err)

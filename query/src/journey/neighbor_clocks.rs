@@ -22,7 +22,7 @@ use crate::limits::{
 };
 use crate::stitch::{
     OffsetObservation, StitchOptions, StitchedJourney, UncertainClock, collect_records,
-    observe_offsets, stitch,
+    observe_offsets,
 };
 
 /// The columns that identify the journey of a record.
@@ -39,7 +39,8 @@ pub(crate) fn outline(
 ) -> Result<Result<JourneyOutline, Vec<String>>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
     let copy = collected.copy_for_second_pass();
-    let Some(stitched) = CallGraphs::default().stitch(read, id, &mut collected, options)? else {
+    let mut graphs = CallGraphs::default();
+    let Some(stitched) = graphs.stitch(read, id, &mut collected, options, Arc::default())? else {
         return Ok(Err(collected.failures));
     };
     let mut observations = Vec::new();
@@ -52,7 +53,7 @@ pub(crate) fn outline(
     let stitched = match copy.filter(|_| !observations.is_empty()) {
         Some(copy) => {
             collected.restore(copy);
-            stitch(id, &mut collected, options, Arc::new(observations), &mut |_| None)
+            graphs.stitch(read, id, &mut collected, options, Arc::new(observations))?
         }
         None => Some(stitched),
     };

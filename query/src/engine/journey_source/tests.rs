@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use needle_sql::steps::TreeNode;
 use needle_storage::Search;
-use needle_storage::model::{CanonicalId, Record, RecordId, SpanKind, Tenant, TraceId};
+use needle_storage::model::{CanonicalId, Record, RecordId, SpanKind, Tenant, TraceId, Value};
 use needle_test_support::campaign;
 
 use super::*;
@@ -18,7 +18,7 @@ use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, JourneysAnswer, SearchRequest};
 use crate::response::{Journey, JourneySummary, Node};
 use crate::stitch::StitchOptions;
-use crate::stitch::test_records::{Shop, at, checkout, trace};
+use crate::stitch::test_records::{Shop, at, checkout, span_id, trace};
 use crate::tests::test_requests::{has_partial_id, requests};
 use crate::tests::test_store::{TestStore, texts};
 
@@ -307,6 +307,47 @@ fn journeys_in_bulk_are_the_single_journeys() {
         }
     }
     assert!(reached >= 2, "the records that reach a seed are known in {reached} cases");
+}
+
+#[test]
+fn a_journey_that_learns_a_clock_from_others_also_learns_a_unit() {
+    let mut shop = Shop::default();
+    for number in 1..=17 {
+        // Only the last request has two calls, and is slow enough for 1.5 seconds.
+        let (calls, duration_ms): (&[i64], i64) =
+            if number < 17 { (&[300], 450) } else { (&[100, 300], 3_000) };
+        let start = i64::from(number) * 1_000;
+        let root = u64::from(number) * 10;
+        shop.span("web", SpanKind::SERVER, root, 0, start, start + duration_ms).of_trace(number);
+        for (id, call) in (root + 1..).zip(calls) {
+            shop.span("web", SpanKind::CLIENT, id, root, start + call, start + call + 100);
+            shop.attribute("server.address", "ledger").of_trace(number);
+        }
+
+        // The clock of `ledger` is 200 ms behind.
+        shop.log("ledger", start + 101, "begun").of_trace(number);
+        shop.log("ledger", start + 199, "booked").of_trace(number);
+
+        let web = ("web", duration_ms, "duration_ms", duration_ms as f64);
+        for (service, end, key, duration) in [web, ("stock", duration_ms - 20, "duration", 1.5)] {
+            shop.log(service, start + end, "done").of_trace(number).attribute("method", "GET");
+            shop.attribute("path", &format!("/{service}")).attribute("status", "200");
+            shop.edit(|it| it.attributes.push((key.to_owned(), Value::Double(duration))));
+        }
+    }
+
+    // A clock that is known to be wrong puts the others in doubt.
+    shop.span("web", SpanKind::CLIENT, 173, 170, 18_000, 18_100).of_trace(17);
+    shop.span("pay", SpanKind::SERVER, 174, 173, 17_610, 17_690).of_trace(17);
+
+    let store = TestStore::of_records(&shop.records);
+    let context = context(&store, false);
+    let singles = singles(&context);
+    let slow = &singles[&trace(17).to_string()];
+    let node = |service: &str| slow.nodes.iter().find(|it| &*it.service == service).unwrap();
+    assert_eq!(node("ledger").parent_node_id.as_deref(), Some(&*span_id(172).to_string()));
+    assert_eq!(node("stock").duration_ns, 1_500_000);
+    check(&context, &singles, &seeds("", None), "all");
 }
 
 #[test]

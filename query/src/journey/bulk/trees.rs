@@ -19,7 +19,7 @@ use crate::limits::{BULK_APPEARANCES_MAX, NEIGHBOR_RECORDS_MAX};
 use crate::response::Node;
 use crate::stitch::{
     CollectedRecords, OffsetObservation, RecordBits, SourceInterner, StitchOptions, UncertainClock,
-    observe_offsets, stitch,
+    observe_offsets,
 };
 
 /// Journeys whose neighbors are read at once. Each has at most 48.
@@ -57,8 +57,9 @@ impl Stitcher {
                 continue;
             };
             let copy = self.reads_neighbors.then(|| collected.copy_for_second_pass()).flatten();
+            let id = &journey.opening;
             journey.tree =
-                self.calls.stitch(read.reader, &journey.opening, &mut collected, self.options)?;
+                self.calls.stitch(read.reader, id, &mut collected, self.options, Arc::default())?;
             if let Some((copy, tree)) = copy.zip(journey.tree.as_ref()) {
                 let ids = neighbors(tree, &mut |clock, period| self.around(read, clock, period))?;
                 if !ids.is_empty() {
@@ -74,9 +75,10 @@ impl Stitcher {
                 let all: Vec<_> = ids.iter().flat_map(|id| known[id].iter().cloned()).collect();
                 if !all.is_empty() {
                     let journey = &mut journeys[*at];
+                    let id = &journey.opening;
                     let offsets = Arc::new(all);
                     journey.tree =
-                        stitch(&journey.opening, collected, self.options, offsets, &mut |_| None);
+                        self.calls.stitch(read.reader, id, collected, self.options, offsets)?;
                 }
             }
         }
