@@ -5,7 +5,9 @@
 use needle_test_support::text_lines::Form;
 
 use crate::manual::{Block, PAGE, README};
-use crate::measurements::{DISK_BYTES, INGEST_CPU, INGEST_MEMORY, QUERY_MEMORY, RATE, SENT_BYTES};
+use crate::measurements::{
+    DISK_BYTES, INGEST_CPU, INGEST_MEMORY, QUERY_MEMORY, RATE, RATE_LIMIT, SENT_BYTES,
+};
 use crate::overview::Overview;
 use crate::table::{Row, Table, thousands};
 use crate::{causes, lines};
@@ -103,6 +105,7 @@ fn ingest_rows(tables: [&Table; 2]) -> Vec<String> {
     vec![
         beside_baseline("CPU a record", INGEST_CPU),
         row("records acknowledged a second", RATE, &tables),
+        row("the most on many cores (derived)", RATE_LIMIT, &tables),
         row("bytes sent a record", SENT_BYTES, &tables),
         beside_baseline("bytes on disk", DISK_BYTES),
         row("peak memory, ingest", INGEST_MEMORY, &tables),

@@ -27,6 +27,7 @@ pub(crate) const DISK_BYTES: &str = "bytes on disk a record";
 pub(crate) const INGEST_MEMORY: &str = "peak memory, ingest";
 pub(crate) const QUERY_MEMORY: &str = "peak memory, with queries";
 pub(crate) const RATE: &str = "records a second from four senders that share the machine";
+pub(crate) const RATE_LIMIT: &str = "records a second that the busiest single thread allows";
 pub(crate) const SENT_BYTES: &str = "bytes of OTLP a record";
 
 /// How much to measure.
@@ -123,7 +124,12 @@ impl Run<'_> {
         let rewritten = self.program.metric("needle_storage_merged_records_total").unwrap_or(0.0);
         let (disk, disk_with_log) = self.program.disk_bytes();
         let each = |bytes: u64| format!("{:.1}", bytes as f64 / records as f64);
-        let rate = records as f64 / load.taken.as_secs_f64();
+        let rate = |taken: Duration| {
+            // A thread of a small run may take less than a tick.
+            let seconds = taken.as_secs_f64().max(0.001);
+            thousands((records as f64 / seconds / 100.0).round() as usize * 100)
+        };
+        let (busiest, busiest_cpu) = self.program.busiest_single_thread();
         let table = &mut self.table;
         table.add(
             "ingest, CPU a record, during load",
@@ -149,7 +155,9 @@ impl Run<'_> {
             "",
             "",
         );
-        table.add(RATE, thousands((rate / 100.0).round() as usize * 100), "", "");
+        table.add(RATE, rate(load.taken), "", "");
+        table.add(RATE_LIMIT, rate(busiest_cpu), "", "");
+        table.add("that thread", busiest, "", "");
         table.add("batches that had to be retried", load.pushed_back.to_string(), "", "");
         table.add(SENT_BYTES, (baseline.sent_bytes / records).to_string(), "", "");
         table.add(DISK_BYTES, each(disk), self.goals.disk, each(baseline.zstd[&3].bytes as u64));

@@ -18,6 +18,10 @@ const SETTINGS: &str = "needle.toml";
 const OWN_TICKS: usize = 11;
 const CHILDREN_TICKS: usize = 13;
 
+/// The threads of which a server has one each, on any number of cores.
+const SINGLE_THREADS: [&str; 4] =
+    ["needle-commit", "needle-coalesce", "needle-flush", "needle-maintain"];
+
 /// A measured server. When this is dropped, the process is killed and its folder removed.
 pub(crate) struct Program {
     file: PathBuf,
@@ -134,6 +138,20 @@ impl Program {
             .filter_map(|task| Some((task.file_name().into_string().ok()?, used(&task.path())?)))
             .collect();
         Cpu { threads, whole: ticks(&self.child.id().to_string(), OWN_TICKS) }
+    }
+
+    /// The name and the CPU time of the busiest of [`SINGLE_THREADS`], since the start.
+    pub(crate) fn busiest_single_thread(&self) -> (&'static str, Duration) {
+        let id = self.child.id();
+        let measure = |task: std::fs::DirEntry| {
+            let own = std::fs::read_to_string(task.path().join("comm")).ok()?;
+            let name = SINGLE_THREADS.into_iter().find(|name| *name == own.trim_end())?;
+            Some((name, ticks(&format!("{id}/task/{}", task.file_name().display()), OWN_TICKS)))
+        };
+        let tasks = std::fs::read_dir(format!("/proc/{id}/task")).unwrap().flatten();
+        let threads = Vec::from_iter(tasks.filter_map(measure));
+        assert_eq!(threads.len(), SINGLE_THREADS.len(), "a thread has another name: {threads:?}");
+        threads.into_iter().max_by_key(|(_, used)| *used).unwrap()
     }
 
     /// The peak memory since the start.
