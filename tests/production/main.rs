@@ -7,6 +7,7 @@
 
 mod alerts;
 mod client;
+mod costs;
 mod encoding;
 mod ledger;
 mod operator;
@@ -48,7 +49,7 @@ fn an_hour_of_production_loses_nothing_and_stays_level() {
     let minutes = number("MINUTES").unwrap_or(60);
     let seconds = minutes * 60;
     let webhook = Webhook::start();
-    let installation = Installation::new();
+    let installation = Installation::new("production");
     installation.write("needle.toml", &settings(seconds, &webhook));
     installation.write("rules.toml", &alerts::rule_file());
     let mut process = installation.serve(&FLAGS);

@@ -123,6 +123,11 @@ impl Run {
         self.is_aborted.fetch_or(faults.len() >= FAULTS_MAX, Ordering::SeqCst);
     }
 
+    /// Makes all clients end.
+    pub(crate) fn abort(&self) {
+        self.is_aborted.store(true, Ordering::SeqCst);
+    }
+
     pub(crate) fn is_aborted(&self) -> bool {
         self.is_aborted.load(Ordering::SeqCst)
     }
@@ -130,7 +135,7 @@ impl Run {
     /// Runs the work of a thread. If it panics, the other threads end too.
     pub(crate) fn abort_on_panic<T>(&self, work: impl FnOnce() -> T) -> T {
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-            self.is_aborted.store(true, Ordering::SeqCst);
+            self.abort();
             std::panic::resume_unwind(panic)
         })
     }

@@ -42,12 +42,13 @@ impl Addresses {
 }
 
 impl Installation {
-    pub(crate) fn new() -> Installation {
+    /// `name` is that of its control group.
+    pub(crate) fn new(name: &str) -> Installation {
         Installation {
             program: std::env::var("PROGRAM").expect("`make soak` sets PROGRAM"),
             // The default folder may be a tmpfs, whose files would count as memory.
             folder: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap(),
-            cage: Cage::with_limit("production", MEMORY_CAP_BYTES),
+            cage: Cage::with_limit(name, MEMORY_CAP_BYTES),
         }
     }
 

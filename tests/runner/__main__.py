@@ -60,12 +60,12 @@ def steps(goal: str, suite: suites.Suite, only: list[str], report: Report) -> li
     tools = ("tools", command("sh", "tests/tools.sh", "test" if goal == "soak" else goal))
     tests = ("Rust tests", rust_tests)
     if goal == "soak" and suite == suites.named("production"):
-        return production_steps(report)
+        return production_steps(only, report)
     if only or suite != suites.ALL:
         return [tools, (BUILD, lambda: cargo.build(suite.arguments)), tests]
     build = (BUILD, lambda: cargo.build_with_demo(suite.arguments))
     if goal == "soak":
-        return [tools, build, tests, *benchmark_steps(report), *production_steps(report)]
+        return [tools, build, tests, *benchmark_steps(report), *production_steps([], report)]
     if goal == "interop":
         return [
             tools,
@@ -112,7 +112,7 @@ def benchmark_steps(report: Report) -> list[Step]:
     ]
 
 
-def production_steps(report: Report) -> list[Step]:
+def production_steps(only: list[str], report: Report) -> list[Step]:
     """Runs a release build, or `PROGRAM`, for `MINUTES` as in production."""
     suite = suites.named("production")
 
@@ -127,7 +127,7 @@ def production_steps(report: Report) -> list[Step]:
             program = os.environ.get("PROGRAM") or cargo.build_release()
             os.environ["PROGRAM"] = str(Path(program).resolve())
             arguments = ["--include-ignored", "--nocapture"]
-        cargo.test(suite.arguments, arguments, report.test_seconds)
+        cargo.test(suite.arguments, [*arguments, *only], report.test_seconds)
 
     return [
         ("build of the production run", lambda: cargo.build(suite.arguments)),
