@@ -188,7 +188,7 @@ async function eventsAsLogs(page) {
   await sendRecords(base, [{ ...span, resource: resource("driver"), events }]);
 
   await page.goto(`${base}/journey/${trace}`);
-  await page.getByText("1 span · 2 logs").waitFor();
+  await page.getByText("1 span · 0 logs · 2 events").waitFor();
   await page.getByPlaceholder("Find").fill("driver_id");
   await page.getByText("– of 1").waitFor();
   await rowWith(page, "GetDriver").click();
@@ -198,6 +198,17 @@ async function eventsAsLogs(page) {
   await page.getByRole("table", { name: "Log" }).getByText("nearby drivers").click();
   await page.getByText("Lines around").click();
   await page.getByRole("complementary").getByText("GetDriver").first().waitFor();
+}
+
+async function idsOnlyAtTheTop(page) {
+  const trace = "6c0ffee6c0ffee6c0ffee6c0ffee6c0f";
+  const attributes = { request_id: "req-6c0ffee6c0ffee", user: "ada" };
+  const log = { time: Date.now() - 60_000, level: "info", message: "token ok", trace, attributes };
+  await sendRecords(base, [{ ...log, resource: resource("auth") }]);
+
+  await page.goto(`${base}/journey/${trace}`);
+  const row = page.getByRole("row").filter({ hasText: "user=ada" });
+  assert.doesNotMatch(await row.innerText(), /6c0ffee/);
 }
 
 try {
@@ -213,6 +224,7 @@ try {
   await onPage("a prompt shows by role, below its token counts", promptByRole);
   await onPage("a journey is a file that opens without a server", asAFile);
   await onPage("the events of a span are logs", eventsAsLogs);
+  await onPage("the logs of a journey do not repeat its ids", idsOnlyAtTheTop);
 } finally {
   await browser.close();
 }

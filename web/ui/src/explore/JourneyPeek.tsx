@@ -9,7 +9,7 @@ import { TargetNote } from "../components/TargetNote";
 import { Failure } from "../design/Notice";
 import { timeOfLog } from "../journey/logTime";
 import { isErrorStatus, levelOf } from "../level";
-import { Message } from "../records/RecordMessage";
+import { LogMessage } from "../journey/LogMessage";
 import { useServiceColor } from "../services/ServiceColors";
 import { formatDuration, formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
@@ -110,7 +110,7 @@ function LogWords({ log }: { log: LogOrSpan }) {
   return (
     <>
       <LevelWord level={levelOf(log)} />
-      <Message record={log} />
+      <LogMessage log={log} />
     </>
   );
 }

@@ -13,7 +13,7 @@ import { isErrorStatus, levelOf } from "../level";
 import { ExactTime } from "../records/RecordDetail";
 import { RecordLinks } from "../records/RecordLinks";
 import { withoutRows } from "../records/message";
-import { Message } from "../records/RecordMessage";
+import { LogMessage } from "./LogMessage";
 import { jsonText, messageOf } from "../text/value";
 import { visibleText } from "../text/visible";
 import { formatDuration, formatSigned } from "../time/duration";
@@ -328,7 +328,7 @@ function SubtreeLogs({
                 <span className="truncate">{visibleText(model.logs[~row]?.service ?? "")}</span>
               </span>
               <span className="block truncate">
-                <Message record={model.logs[~row] as LogOrSpan} words={[]} />
+                <LogMessage log={model.logs[~row] as LogOrSpan} />
               </span>
             </button>
           </li>

@@ -16,6 +16,7 @@ import { TimeCell } from "../time/TimeCell";
 import { counted } from "../text/counted";
 import { FLAG_MISSING, labelOf, serviceOf, type JourneyModel } from "./model";
 import { untilPause } from "./ownTime";
+import { eventCount } from "./events";
 import { totalOf } from "./summary";
 import { SummaryMenu } from "./SummaryMenu";
 
@@ -37,6 +38,7 @@ export function Header({ head, model, loading, finished, reload }: HeaderProps) 
         ? serviceOf(model, root)
         : labelOf(model, root);
   const errors = totalOf(head, "errors");
+  const events = eventCount(model.nodes ?? []);
   return (
     <header className="journey-head">
       <Link
@@ -57,6 +59,7 @@ export function Header({ head, model, loading, finished, reload }: HeaderProps) 
       </span>
       <span className="text-sm text-muted tabular-nums max-sm:hidden">
         {counted(totalOf(head, "spans"), "span")} · {counted(totalOf(head, "logs"), "log")} ·{" "}
+        {events > 0 && `${counted(events, "event")} · `}
         <span className={errors > 0 ? "font-medium text-error" : ""}>
           {counted(errors, "error")}
         </span>

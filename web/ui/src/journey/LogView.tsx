@@ -13,7 +13,7 @@ import { Failure } from "../design/Notice";
 import { levelOf } from "../level";
 import { condition } from "../query/edit";
 import { RecordDetail } from "../records/RecordDetail";
-import { Message } from "../records/RecordMessage";
+import { LogMessage } from "./LogMessage";
 import { useScope } from "../scope/ScopeProvider";
 import { formatSigned } from "../time/duration";
 import { parseInstant } from "../time/instant";
@@ -142,7 +142,7 @@ function Lines({ head, logs, onFilter, onEnd, footer }: LinesProps) {
         id: "message",
         title: "Message",
         width: "minmax(0, 1fr)",
-        cell: (record) => <Message record={record} words={[]} />,
+        cell: (record) => <LogMessage log={record} />,
       },
     ];
   }, [head, zone]);
@@ -163,7 +163,7 @@ function Lines({ head, logs, onFilter, onEnd, footer }: LinesProps) {
             <LevelWord level={levelOf(record)} />
             <span className="ml-auto text-muted tabular-nums">{timeAfter(head.start, record)}</span>
           </span>
-          <Message record={record} words={[]} />
+          <LogMessage log={record} />
         </span>
       )}
       detail={(record) => (

@@ -7,7 +7,7 @@ import { RecordFields, type Filter } from "../components/RecordFields";
 import { LevelWord } from "../components/Tags";
 import { levelOf } from "../level";
 import { RecordLinks } from "../records/RecordLinks";
-import { Message } from "../records/RecordMessage";
+import { LogMessage } from "./LogMessage";
 import { messageOf } from "../text/value";
 import { formatSigned } from "../time/duration";
 import { nanosBetween, parseInstant } from "../time/instant";
@@ -88,7 +88,7 @@ export function OneLog({ model, log, correctedBy, onFilter, children }: OneLogPr
         </span>
         {open ? null : (
           <span className="block truncate">
-            <Message record={log} words={[]} />
+            <LogMessage log={log} />
           </span>
         )}
       </button>

@@ -5,7 +5,7 @@ import { LevelWord } from "../components/Tags";
 import { TargetNote } from "../components/TargetNote";
 import { Icon } from "../design/Icon";
 import { levelOf } from "../level";
-import { Message } from "../records/RecordMessage";
+import { LogMessage } from "./LogMessage";
 import { useServiceColor } from "../services/ServiceColors";
 import { counted } from "../text/counted";
 import { visibleText } from "../text/visible";
@@ -225,7 +225,7 @@ function LogWords({ model, log }: { model: JourneyModel; log: number }) {
       <LevelWord level={level} />
       {isOthers && <bdi className="wf-service text-xs">{visibleText(record.service ?? "")}</bdi>}
       <span className="wf-message">
-        <Message record={record} words={[]} />
+        <LogMessage log={record} />
       </span>
     </>
   );

@@ -1,6 +1,6 @@
-// Turns the events of a span into logs, so that a journey lists, counts and finds both alike.
+// Turns the events of a span into logs, so that a journey lists and finds both alike.
 
-import type { JourneyHead, JourneyNode, LogOrSpan, SpanEvent } from "../api";
+import type { JourneyNode, LogOrSpan, SpanEvent } from "../api";
 import { levelOf, levelOfText, type Level } from "../level";
 import { valueText } from "../text/value";
 
@@ -68,14 +68,7 @@ export function errorEventText(span: LogOrSpan): string {
   return [...new Set([event.body, detail].map(valueText))].filter(Boolean).join(": ");
 }
 
-/** Counts the events of these nodes among the logs of their services. */
-export function withEventCounts(head: JourneyHead, nodes: readonly JourneyNode[]): JourneyHead {
-  const counts = new Map<string, number>();
-  for (const { service, span } of nodes)
-    counts.set(service, (counts.get(service) ?? 0) + (span?.events?.length ?? 0));
-  const services = head.services.map((service) => ({
-    ...service,
-    logs: service.logs + (counts.get(service.name) ?? 0),
-  }));
-  return { ...head, services };
+/** Returns the number of the events of these nodes. */
+export function eventCount(nodes: readonly JourneyNode[]): number {
+  return nodes.reduce((count, { span }) => count + (span?.events?.length ?? 0), 0);
 }

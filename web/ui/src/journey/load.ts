@@ -4,7 +4,6 @@
 import { journey, skeleton, type Journey, type JourneyHead, type JourneyNode } from "../api";
 import { parseInstant } from "../time/instant";
 import { firstPage, type LoadParameters } from "./ahead";
-import { withEventCounts } from "./events";
 import { buildModel, buildOutlineOfPage, type JourneyModel } from "./model";
 import { buildSkeleton } from "./skeleton";
 
@@ -49,7 +48,7 @@ async function* loadPages(
     // A server that hands out a cursor without nodes would have us ask for ever.
     const cursor = page.nodes.length === 0 ? undefined : (page.next_cursor ?? undefined);
     yield {
-      head: withEventCounts(withMentions(headOf(page), first), nodes),
+      head: withMentions(headOf(page), first),
       model: buildModel(nodes.slice(), originOf(page)),
       finished: cursor === undefined,
     };
