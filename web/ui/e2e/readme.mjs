@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 const README = new URL("../../../README.md", import.meta.url);
 const PICTURE = fileURLToPath(new URL("../../../docs/images/journey.png", import.meta.url));
 const BLOCK = /(?<=<!-- make readme: begin -->\n).*(?=<!-- make readme: end -->)/s;
-const WINDOW = { viewport: { width: 1200, height: 530 }, timezoneId: "UTC", colorScheme: "light" };
+const WINDOW = { viewport: { width: 1200, height: 634 }, timezoneId: "UTC", colorScheme: "light" };
 
 const program = process.argv[2];
 assert.ok(program, "usage: node web/ui/e2e/readme.mjs PROGRAM");
