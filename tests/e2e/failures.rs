@@ -12,7 +12,7 @@ const ERROR: u8 = 2;
 type Sender = fn(&Server);
 
 /// The first cell of each row of the table, with its example.
-const CASES: [(&str, Sender); 7] = [
+const CASES: [(&str, Sender); 9] = [
     ("a server span with the status `error`", |server| {
         send_spans(server, &[span(json!({"status": {"code": ERROR}}))]);
     }),
@@ -33,8 +33,15 @@ const CASES: [(&str, Sender); 7] = [
     ("an error log of a service that only logs ids", |server| {
         send_log(server, json!({"level": "error", "request_id": ID}));
     }),
-    ("an access line with 5xx, and no level", |server| send_access_line(server, 502)),
-    ("an access line with 4xx, and no level", |server| send_access_line(server, 404)),
+    ("a server span without a status, whose HTTP code is 500", |server| {
+        let code = json!({"key": "http.response.status_code", "value": {"intValue": "500"}});
+        send_spans(server, &[span(json!({"attributes": [code]}))]);
+    }),
+    ("an access line with 5xx, and no level", |server| send_log(server, access_line(502))),
+    ("an access line with 4xx, and no level", |server| send_log(server, access_line(404))),
+    ("an access line with 4xx, and the level error", |server| {
+        send_log(server, with(access_line(404), json!({"level": "error"})));
+    }),
 ];
 
 #[test]
@@ -82,10 +89,8 @@ fn send_log(server: &Server, fields: Value) {
     server.send_lines(&[with(line, fields)]);
 }
 
-fn send_access_line(server: &Server, status: u16) {
-    let fields = json!({"request_id": ID, "method": "GET", "path": "/cart", "status": status,
-        "duration_ms": 20});
-    send_log(server, fields);
+fn access_line(status: u16) -> Value {
+    json!({"request_id": ID, "method": "GET", "path": "/cart", "status": status, "duration_ms": 20})
 }
 
 fn with(mut object: Value, fields: Value) -> Value {
