@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use opentelemetry_proto::tonic::collector::logs::v1::logs_service_client::LogsServiceClient;
 use prost::Message as _;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::guard::token;
 use crate::harness::{Answer, Server, let_pass, poll, post, request_with};
 use crate::otlp;
 
 const PROTOBUF: &str = "application/x-protobuf";
+const OPEN_FILES: u64 = 4_096;
 
 /// The fields of `google.rpc.Status` that are checked.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -205,6 +207,12 @@ fn otlp_76_incomplete_and_slow_requests_time_out() {
 
 #[test]
 fn otlp_76_idle_connections_are_closed_for_active_ones() {
+    // A user's soft limit is often 1,024, and `cargo test` runs all tests in one process.
+    let limit = getrlimit(Resource::Nofile);
+    if limit.current.is_some_and(|current| current < OPEN_FILES) {
+        setrlimit(Resource::Nofile, Rlimit { current: Some(OPEN_FILES), ..limit }).unwrap();
+    }
+
     let (server, _folder) = hasty();
     let mut idle = Vec::new();
     for round in 0..1_000 {
