@@ -83,9 +83,10 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
                 std::process::exit(0);
             }
         };
+        // This may log. After `ready`, no blocked write may delay the wait for a signal.
+        systemd::report(systemd::Progress::Ready);
         server.announce();
         server.start_alerts(std::future::ready(()));
-        systemd::report(systemd::Progress::Ready);
         let failure = server.run_until(signals.next()).await;
         systemd::report(systemd::Progress::Stopping);
         tokio::select! {

@@ -270,6 +270,8 @@ fn a_stop_ends_at_its_timeout_while_nobody_reads_stderr() {
     for listener in ["--otlp-grpc", "--otlp-http", "--http"] {
         command.args([listener, "127.0.0.1:0"]);
     }
+    // The server warns that nobody listens there.
+    command.env("NOTIFY_SOCKET", folder.path().join("notify"));
     let mut server = command.stderr(OwnedFd::from(stderr.try_clone().unwrap())).spawn().unwrap();
     reader.set_read_timeout(Some(Duration::from_secs(120))).unwrap();
     assert!(BufReader::new(&reader).lines().any(|line| line.unwrap() == "ready"));
