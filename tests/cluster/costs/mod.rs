@@ -46,7 +46,9 @@ fn count_lookups(cluster: &Cluster, records: u64) {
         query.search("time<2000-01-01");
         let find = || assert_eq!(query.search(&format!("id:order-{order}")).len(), 6);
         let [reads, ..] = count("an id, empty cache", &[&query], find);
-        assert!((1..=5).contains(&reads), "{reads} reads");
+        // The directory, the footer and the index take one read each. The columns take two or
+        // three, depending on where the segment begins in a piece of 64 KiB.
+        assert!((1..=6).contains(&reads), "{reads} reads");
         assert_eq!(count("the same id again", &[&query], find)[0], 0);
     }
 }
