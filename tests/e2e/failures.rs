@@ -12,7 +12,7 @@ const ERROR: u8 = 2;
 type Sender = fn(&Server);
 
 /// The first cell of each row of the table, with its example.
-const CASES: [(&str, Sender); 9] = [
+const CASES: [(&str, Sender); 10] = [
     ("a server span with the status `error`", |server| {
         send_spans(server, &[span(json!({"status": {"code": ERROR}}))]);
     }),
@@ -25,10 +25,15 @@ const CASES: [(&str, Sender); 9] = [
         send_spans(server, &[span(json!({}))]);
         send_log(server, json!({"level": "error", "trace_id": ID, "span_id": SPAN_ID}));
     }),
-    ("an exception in a server span without a status", |server| {
+    ("an exception event in a server span without a status", |server| {
         let kind = json!({"key": "exception.type", "value": {"stringValue": "KeyError"}});
         let events = json!([{"name": "exception", "attributes": [kind]}]);
         send_spans(server, &[span(json!({"events": events}))]);
+    }),
+    ("a warning with an exception in a server span without a status", |server| {
+        send_spans(server, &[span(json!({}))]);
+        let warning = json!({"level": "warn", "exception.type": "KeyError"});
+        send_log(server, with(warning, json!({"trace_id": ID, "span_id": SPAN_ID})));
     }),
     ("an error log of a service that only logs ids", |server| {
         send_log(server, json!({"level": "error", "request_id": ID}));
@@ -90,7 +95,7 @@ fn send_log(server: &Server, fields: Value) {
 }
 
 fn access_line(status: u16) -> Value {
-    json!({"request_id": ID, "method": "GET", "path": "/cart", "status": status, "duration_ms": 20})
+    json!({"request_id": ID, "method": "GET", "path": "/cart", "status": status})
 }
 
 fn with(mut object: Value, fields: Value) -> Value {

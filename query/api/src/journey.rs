@@ -118,7 +118,8 @@ pub struct JourneyService {
     pub spans: usize,
     /// Number of logs.
     pub logs: usize,
-    /// Number of spans with status error, plus logs of severity error and above.
+    /// Number of spans with status error, plus logs of severity error and above. In a service
+    /// without spans, each failed access line counts too.
     pub errors: usize,
     /// The self times of its nodes together, in nanoseconds.
     pub self_time_ns: i64,

@@ -147,6 +147,7 @@ pub fn stitch(
     let mut summary = SummaryBuilder::of(&spans, &logs)?;
     let spans = merge_duplicates(spans);
     summary.count_spans(&spans);
+    summary.count_failed_requests(&logs);
     summary.remove_hubs(&collected.hubs);
     let linked = summary.linked_journeys(&spans, std::mem::take(&mut collected.incoming));
 
@@ -164,7 +165,6 @@ pub fn stitch(
     let uncertain_clocks = uncertain_clocks(&tree, &clocks);
 
     let missing_parents = tree.missing.len();
-    summary.count_failed_requests(&tree);
     summary.whole_seconds.move_nodes(&mut tree);
     let (nodes, records) = flatten(tree, options.corrected);
     let (start, end) = summary.shown_range((&nodes, &records), &clocks, options.corrected);

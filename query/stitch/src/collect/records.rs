@@ -112,8 +112,17 @@ impl LogHeader {
         self.time.0.is_multiple_of(SECOND_NS.unsigned_abs())
     }
 
-    /// Whether it is a line without a level about a request that failed with a status of 5xx.
+    /// Whether it is the access line of a failed request.
+    pub(crate) fn is_failed_access_line(&self) -> bool {
+        self.access.as_ref().is_some_and(|line| line.has_failed())
+    }
+
+    /// Whether it is a failed access line, or another line with a status of 5xx and no level.
     pub(crate) fn is_failed_request(&self) -> bool {
+        if self.is_failed_access_line() {
+            return true;
+        }
+
         let is_failure = |(key, value): &(String, Value)| {
             STATUS.standard.contains(&key.as_str()) && matches!(value, Value::Int(500..600))
         };

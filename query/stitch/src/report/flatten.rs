@@ -179,9 +179,6 @@ fn labels_of(tree: &Tree, top_down: &[usize]) -> Vec<Option<Arc<str>>> {
 
 /// The status that the service set. If it set none, errors in its log records count.
 fn status_of(node: &TreeNode, logs: &[LogHeader]) -> StatusCode {
-    if node.access.as_ref().is_some_and(|line| line.has_failed()) {
-        return StatusCode::ERROR;
-    }
     let (set, is_calling) = (node.span.as_ref().map(|span| span.status), node.is_calling());
     let is_failure = |log: &LogHeader| {
         let is_exception = log.attributes.iter().any(|(key, _)| is_exception_key(key));

@@ -10,7 +10,7 @@ use super::flatten::NodeRecords;
 use super::whole_seconds::WholeSeconds;
 use crate::collect::{LogHeader, RecordRef, RecordSource, SpanHeader};
 use crate::infer::clock_skew::ClockOffsets;
-use crate::tree::{FlaggedSpan, Tree, TreeNode};
+use crate::tree::FlaggedSpan;
 
 /// What is known about a journey before its records are a tree.
 pub(crate) struct SummaryBuilder {
@@ -132,6 +132,19 @@ impl SummaryBuilder {
         }
     }
 
+    /// Counts the failed access lines of services without spans as errors, unless their level has
+    /// counted already. Call it after [`count_spans`](Self::count_spans).
+    pub(crate) fn count_failed_requests(&mut self, logs: &[LogHeader]) {
+        let is_uncounted =
+            |log: &&LogHeader| log.is_failed_access_line() && !log.severity.is_error();
+        for log in logs.iter().filter(is_uncounted) {
+            let service = self.services.iter_mut().find(|it| it.name == *log.source.service);
+            if let Some(service) = service.filter(|it| it.spans == 0) {
+                service.errors += 1;
+            }
+        }
+    }
+
     /// Removes hubs from the ids of traces, because they connect traces of different requests.
     pub(crate) fn remove_hubs(&mut self, hubs: &[Hub]) {
         let traces = self.trace_ids.iter().map(|trace_id| CanonicalId::of_trace(*trace_id));
@@ -162,19 +175,6 @@ impl SummaryBuilder {
         }
         linked.extend(incoming);
         linked
-    }
-
-    /// Counts the failed requests of access lines as errors, unless their lines are errors anyway.
-    pub(crate) fn count_failed_requests(&mut self, tree: &Tree) {
-        let has_failed = |node: &&TreeNode| {
-            let is_counted = |log: &LogHeader| log.access.is_some() && log.severity.is_error();
-            node.access.as_ref().is_some_and(|line| line.has_failed())
-                && !node.logs.iter().any(is_counted)
-        };
-        for node in tree.nodes.iter().filter(has_failed) {
-            let service = self.services.iter_mut().find(|service| service.name == *node.service);
-            service.into_iter().for_each(|service| service.errors += 1);
-        }
     }
 
     /// The time range of the journey as it is shown.

@@ -1,6 +1,8 @@
 use needle_api::Journey;
-use needle_model::{Record, SpanKind, StatusCode, Value};
+use needle_model::conventions::STATUS;
+use needle_model::{Record, Severity, SpanKind, StatusCode, Value};
 
+use crate::StitchOptions;
 use crate::test_records::{MS, Shop, at, options, stitched_as};
 
 const ID: &str = "7c1b22d0-5e0a-4c3f-9a11-3d2f6b8e9a40";
@@ -87,6 +89,63 @@ fn each_line_of_a_mesh_is_a_node_with_its_own_times_and_status() {
     let confidences =
         journey.nodes.iter().flat_map(|node| &node.inferred).map(|why| why.confidence);
     assert!(confidences.clone().all(|it| it > 0.9), "{:?}", confidences.collect::<Vec<_>>());
+}
+
+/// The number of failed nodes and the number of errors in the journey of one access line.
+fn failures_of_line(
+    attributes: &[(&str, &str)],
+    severity: Severity,
+    options: StitchOptions,
+) -> (usize, usize) {
+    let mut shop = Shop::default();
+    line(&mut shop, "cart", 100, &[("method", "GET"), ("path", "/cart")]);
+    for (key, value) in attributes {
+        shop.attribute(key, value);
+    }
+    shop.severity(severity);
+
+    let journey = stitched_as(&shop.records, options, Vec::new());
+    let failed = journey.nodes.iter().filter(|node| node.status == StatusCode::ERROR);
+    (failed.count(), journey.services[0].errors)
+}
+
+#[test]
+fn only_the_status_and_the_level_decide_whether_a_line_has_failed() {
+    // A line becomes a node of its own only with a duration, and only with inference.
+    let forms = [("duration_ms", true), ("duration_ms", false), ("bytes", true), ("bytes", false)];
+    let cases = [
+        ("200", Severity::UNSPECIFIED, 0),
+        ("404", Severity::INFO, 0),
+        ("404", Severity::ERROR, 1),
+        ("503", Severity::UNSPECIFIED, 1),
+        ("503", Severity::INFO, 1),
+        ("503", Severity::ERROR, 1),
+        ("0", Severity::UNSPECIFIED, 1),
+    ];
+
+    for status_key in STATUS.keys() {
+        for (other_key, inferred) in forms {
+            for (status, severity, expected) in cases {
+                let attributes = [(status_key, status), (other_key, "20")];
+                let options = StitchOptions { inferred, ..options() };
+                let found = failures_of_line(&attributes, severity, options);
+                assert_eq!(found, (expected, expected), "{attributes:?} {severity:?} {inferred}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_failed_line_of_a_service_with_spans_is_no_further_error() {
+    let mut shop = Shop::default();
+    shop.span("cart", SpanKind::SERVER, 1, 0, 100, 200).failed();
+    line(&mut shop, "cart", 150, &[("method", "GET"), ("path", "/cart"), ("status", "503")]);
+
+    for inferred in [true, false] {
+        let journey =
+            stitched_as(&shop.records, StitchOptions { inferred, ..options() }, Vec::new());
+        assert_eq!(journey.services[0].errors, 1, "{inferred}");
+    }
 }
 
 #[test]
