@@ -33,7 +33,7 @@ use crate::limits::{ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
-use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope, Suggest};
+use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, RemarkKind, Scope, Suggest};
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, IS_ERROR, Occurrence, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
@@ -78,7 +78,10 @@ impl QueryEngine {
             if total == 0 && !scope.query.has_steps() {
                 let budget = ProbeBudget::of(context, Suggest::Quick, began.elapsed());
                 let failed = context.select(&scope.query, start, end)?.failed_without_error(budget);
-                remarks.extend(failed.map(|failed| failed.remark));
+                // A check that did not finish says nothing, because the suggestions repeat it with
+                // more time.
+                let remark = failed.map(|failed| failed.remark);
+                remarks.extend(remark.filter(|remark| remark.kind == RemarkKind::Failed));
             }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, &requests, buckets)?,
