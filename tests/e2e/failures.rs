@@ -12,7 +12,7 @@ const ERROR: u8 = 2;
 type Sender = fn(&Server);
 
 /// The first cell of each row of the table, with its example.
-const CASES: [(&str, Sender); 10] = [
+const CASES: [(&str, Sender); 11] = [
     ("a server span with the status `error`", |server| {
         send_spans(server, &[span(json!({"status": {"code": ERROR}}))]);
     }),
@@ -42,7 +42,13 @@ const CASES: [(&str, Sender); 10] = [
         let code = json!({"key": "http.response.status_code", "value": {"intValue": "500"}});
         send_spans(server, &[span(json!({"attributes": [code]}))]);
     }),
-    ("an access line with 5xx, and no level", |server| send_log(server, access_line(502))),
+    ("an access line with 5xx in a server span without a status", |server| {
+        send_spans(server, &[span(json!({}))]);
+        send_log(server, with(access_line(502), json!({"trace_id": ID, "span_id": SPAN_ID})));
+    }),
+    ("an access line with 5xx and no level, in a service without spans", |server| {
+        send_log(server, access_line(502));
+    }),
     ("an access line with 4xx, and no level", |server| send_log(server, access_line(404))),
     ("an access line with 4xx, and the level error", |server| {
         send_log(server, with(access_line(404), json!({"level": "error"})));
