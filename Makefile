@@ -179,7 +179,8 @@ endif
 bench-causes: ## cost of `why` on known faults among 4.4 million records, and among TIMES=10 as many
 	@$(FIGURES) --causes --times $(TIMES)
 
-bench-cluster: system-tools ## CPU of each role on 1, 3 and 6 nodes, requests and statements, slow stores, a million shards, 100 million ids, the agent's lag; ONLY=text, PROGRAM=file leaves out the ids
+bench-cluster: ## CPU of each role on 1, 3 and 6 nodes, requests and statements, slow stores, a million shards, 100 million ids, the agent's lag; ONLY=text, PROGRAM=file leaves out the ids
+	@sh tests/tools.sh interop
 	@$(if $(PROGRAM),,ID_INDEX_KEYS=100000000 $(CARGO) test --release -p needle-storage --lib -- --ignored --nocapture closed::$(ONLY))
 	@CLUSTER_MINIO=1 CLUSTER_NODES=1,3,6 CLUSTER_RECORDS=1000000 CLUSTER_MERGED_RECORDS=8000000 \
 		CLUSTER_SHARDS=10000 CLUSTER_COLD_SHARDS=1000 CLUSTER_LISTED_SHARDS=1000000 CLUSTER_ROUNDS=300 \
