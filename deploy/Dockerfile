@@ -3,14 +3,14 @@
 #
 #     docker build --file deploy/Dockerfile --build-arg COMMIT=$(git rev-parse HEAD) --tag needle .
 
-FROM node:22-bookworm-slim AS ui
+FROM node:26-bookworm-slim AS ui
 WORKDIR /needle/web/ui
 COPY web/ui/package.json web/ui/package-lock.json web/ui/.npmrc ./
 RUN npm ci
 COPY web/ui ./
 RUN npm run build
 
-FROM rust:1.95-bookworm AS program
+FROM rust:1.100-bookworm AS program
 WORKDIR /needle
 COPY . .
 COPY --from=ui /needle/web/ui/dist web/ui/dist

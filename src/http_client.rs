@@ -4,8 +4,9 @@
 use std::error::Error;
 use std::time::Duration;
 
+use needle_storage::http_client_builder;
+use reqwest::ClientBuilder;
 use reqwest::redirect::Policy;
-use reqwest::{Client, ClientBuilder};
 use url::Url;
 
 use crate::address::is_this_machine;
@@ -15,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A client for the server at this address. It follows no redirect: after 301 to 303, reqwest would
 /// send a GET in place of a POST, and report its success.
 pub(crate) fn client_for(url: &Url) -> ClientBuilder {
-    let client = Client::builder()
+    let client = http_client_builder()
         .user_agent(concat!("needle/", env!("CARGO_PKG_VERSION")))
         .timeout(TIMEOUT)
         .redirect(Policy::none());

@@ -50,25 +50,23 @@ check_rust() {
     problem "needle needs Rust $wanted or newer, but found ${found:-none}: $remedy"
 }
 
-# Tests a version against the `engines` of Vite in web/ui/package-lock.json.
-runs_vite() {
-    at_least "$1" 22.12 || { at_least "$1" 20.19 && ! at_least "$1" 21.0; }
-}
+# As `engines` in web/ui/package.json.
+node_min=26
 
 apt_has_recent_node() {
     apt-get update --quiet=2
     candidate=$(LC_ALL=C apt-cache policy nodejs | sed -n '/Candidate:/p')
-    runs_vite "$(version_of echo "$candidate")"
+    at_least "$(version_of echo "$candidate")" $node_min.0
 }
 
 check_node() {
     found=$(version_of node --version)
-    if runs_vite "$found"; then
+    if at_least "$found" $node_min.0; then
         command -v npm >/dev/null || lacks npm npm
     elif [ -z "$found" ] && $may_install && apt_has_recent_node; then
         lacks Node.js "nodejs npm"
     else
-        problem "needle needs Node.js 22.12 or newer (or 20.19 to 20.x), but found ${found:-none}:" \
+        problem "needle needs Node.js $node_min or newer, but found ${found:-none}:" \
             "install it from https://nodejs.org/en/download"
     fi
 }

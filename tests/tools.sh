@@ -46,8 +46,7 @@ conda_install() {
     micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge "$@"
 }
 
-[ "$goal" != cross ] || conda_install cross rust=1.94.0 \
-    rust-std-aarch64-apple-darwin=1.94.0 rust-std-aarch64-unknown-linux-gnu=1.94.0
+[ "$goal" != cross ] || rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu
 [ "$goal" = interop ] || exit 0
 
 sh deploy/dist/venv.sh tools/python tests/sdk/python/requirements.txt >/dev/null

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
-/// The oldest Node version that Vite supports.
-const NODE_MIN: (u32, u32) = (20, 19);
+/// The oldest major version of Node.js, as `engines` in `ui/package.json`.
+const NODE_MIN: u32 = 26;
 const UI: &str = "ui";
 const LOCK_FILE: &str = "ui/package-lock.json";
 /// npm writes this file last, after it installed everything.
@@ -113,26 +113,23 @@ fn date_back() -> io::Result<()> {
 
 fn require_node() -> Result<(), String> {
     let way_out = "install it, or leave the UI out with `--no-default-features --features kafka`";
-    let (major, minor) = NODE_MIN;
     let output = Command::new("node").arg("--version").output().map_err(|_| {
-        format!(
-            "the browser UI is built with Node >= {major}.{minor}, which is not there: {way_out}"
-        )
+        format!("the browser UI is built with Node >= {NODE_MIN}, which is not there: {way_out}")
     })?;
     let version = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-    match parse_version(&version) {
+    match major_version(&version) {
         Some(found) if found >= NODE_MIN => Ok(()),
         _ => Err(format!(
-            "the browser UI needs Node >= {major}.{minor}, but `node --version` is {version:?}: \
+            "the browser UI needs Node >= {NODE_MIN}, but `node --version` is {version:?}: \
              {way_out}"
         )),
     }
 }
 
-/// `v20.19.4` as (20, 19).
-fn parse_version(text: &str) -> Option<(u32, u32)> {
-    let mut numbers = text.strip_prefix('v')?.split('.');
-    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+/// The 26 of `v26.15.1`.
+fn major_version(text: &str) -> Option<u32> {
+    let (major, _) = text.strip_prefix('v')?.split_once('.')?;
+    major.parse().ok()
 }
 
 fn npm(arguments: &[&str]) -> Result<(), String> {

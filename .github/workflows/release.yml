@@ -47,7 +47,7 @@ jobs:
       CARGO_TARGET_DIR: target
     container:
       # Debian has Chromium for both processors.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests of the .deb mount a copy of the system.
       options: --init --privileged
     steps:
@@ -56,7 +56,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - name: Prepare the container
         run: |
           # The checkout belongs to another user, and the build asks git for the commit.
@@ -90,7 +90,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"

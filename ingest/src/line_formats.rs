@@ -177,7 +177,7 @@ fn check_time_format(format: &str) -> Result<(), String> {
     let invalid = |error: jiff::Error| {
         format!("time_format is not valid ({error}): write it like \"%d.%m.%Y %H:%M:%S%.f\"")
     };
-    let sample: jiff::Zoned =
+    let sample: jiff::ZonedDateTime =
         "2026-11-20T13:14:15.123456789+00:00[UTC]".parse().map_err(invalid)?;
     let text = jiff::fmt::strtime::format(format, &sample).map_err(invalid)?;
     let written = BrokenDownTime::parse(format, text).map_err(invalid)?;

@@ -484,7 +484,7 @@ impl IngestInner {
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),
-            false => Some(&valid).filter(|_| !policy.redaction.is_on()),
+            false => (!policy.redaction.is_on()).then_some(&valid),
         };
         let replaced = open_records.remember(&open_rows, open, request.arrival);
         // The store can only shrink columns that nothing else refers to.

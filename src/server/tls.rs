@@ -12,7 +12,6 @@ use needle_storage::{PeerCertificates, metrics};
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -159,7 +158,7 @@ fn read(files: &TlsFiles) -> Result<(Arc<ServerConfig>, Option<Timestamp>), Stri
     let chain = certificates("tls_cert", &files.certificate)?;
     let ends = chain.first().and_then(|certificate| end_of(certificate));
     let key = key(&files.key)?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = needle_storage::tls_provider();
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
@@ -241,7 +240,8 @@ fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
 /// Returns the time at which a certificate expires, or `None` if this is not a certificate.
 pub(crate) fn end_of(certificate: &[u8]) -> Option<jiff::Timestamp> {
     use x509_cert::der::Decode as _;
-    let validity = x509_cert::Certificate::from_der(certificate).ok()?.tbs_certificate.validity;
+    let certificate = x509_cert::Certificate::from_der(certificate).ok()?;
+    let validity = certificate.tbs_certificate().validity();
     validity.not_after.to_system_time().try_into().ok()
 }
 

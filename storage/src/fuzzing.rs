@@ -190,12 +190,12 @@ pub enum CatalogValue {
 }
 
 impl rusqlite::ToSql for CatalogValue {
-    fn to_sql(&self) -> rusqlite::Result<rusqlite::types::ToSqlOutput<'_>> {
+    fn to_sql(&self, target: rusqlite::types::Assign) -> rusqlite::Result<()> {
         match self {
-            CatalogValue::Null => rusqlite::types::Null.to_sql(),
-            CatalogValue::Integer(number) => number.to_sql(),
-            CatalogValue::Text(text) => text.to_sql(),
-            CatalogValue::Blob(bytes) => bytes.to_sql(),
+            CatalogValue::Null => rusqlite::types::Null.to_sql(target),
+            CatalogValue::Integer(number) => number.to_sql(target),
+            CatalogValue::Text(text) => text.to_sql(target),
+            CatalogValue::Blob(bytes) => bytes.to_sql(target),
         }
     }
 }

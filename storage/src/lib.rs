@@ -28,6 +28,7 @@ mod shard;
 mod side_by_side;
 mod store;
 mod thread_priority;
+mod tls;
 pub mod varint;
 mod wal;
 
@@ -86,4 +87,5 @@ pub use store::maintenance::{ExpiringRecords, RetentionChange};
 pub use store::open::OpenError;
 pub use store::write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};
 pub use thread_priority::lower_thread_priority;
+pub use tls::{http_client_builder, tls_provider};
 pub use wal::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};

@@ -142,7 +142,7 @@ impl DurableLocalStore {
             for entry in self.disk.list(&self.file(&folder))? {
                 let location = folder.clone().join(entry.name.to_string_lossy().as_ref());
                 if entry.is_folder {
-                    folders.extend(Some(location).filter(|_| is_own_folder(&entry.name)));
+                    folders.extend(is_own_folder(&entry.name).then_some(location));
                 } else {
                     objects.push(meta(location, entry.bytes));
                 }

@@ -235,7 +235,7 @@ struct Counted(&'static AtomicUsize);
 impl Counted {
     fn below(counter: &'static AtomicUsize, max: usize) -> Option<Counted> {
         let next = |count: usize| (count < max).then_some(count + 1);
-        let counted = counter.fetch_update(Ordering::SeqCst, Ordering::SeqCst, next);
+        let counted = counter.try_update(Ordering::SeqCst, Ordering::SeqCst, next);
         counted.ok().map(|_| Counted(counter))
     }
 }

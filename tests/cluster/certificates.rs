@@ -17,8 +17,10 @@ fn renew(cluster: &Cluster) -> ureq::Agent {
     std::fs::set_permissions(cluster.path("key"), PermissionsExt::from_mode(0o600)).unwrap();
     let chain = [Certificate::from_pem(certificate.as_bytes()).unwrap()];
     let own = ClientCert::new_with_certs(&chain, PrivateKey::from_pem(key.as_bytes()).unwrap());
-    let tls =
-        TlsConfig::builder().root_certs(RootCerts::new_with_certs(&chain)).client_cert(Some(own));
+    let tls = TlsConfig::builder()
+        .unversioned_rustls_crypto_provider(needle_storage::tls_provider())
+        .root_certs(RootCerts::new_with_certs(&chain))
+        .client_cert(Some(own));
     ureq::Agent::config_builder().tls_config(tls.build()).proxy(None).build().new_agent()
 }
 

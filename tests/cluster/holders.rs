@@ -111,7 +111,10 @@ fn a_tail_shows_the_records_of_all_holders_once_and_in_order() {
         sent += 6;
         sent
     };
-    poll("a record in the tail", || Some(send()).filter(|_| tail.stdout().contains("handled")));
+    poll("a record in the tail", || {
+        send();
+        tail.stdout().contains("handled").then_some(())
+    });
     let end = (0..30).map(|_| send()).max().unwrap();
     poll("the last record", || {
         tail.stdout().contains(&format!("step {}\"", end - 2)).then_some(())

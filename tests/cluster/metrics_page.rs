@@ -111,7 +111,10 @@ fn with_tls(cert: &str, key: &str) -> String {
     std::fs::set_permissions(key, PermissionsExt::from_mode(0o600)).unwrap();
     let server = Server::start_with(&["--tls-cert", cert, "--tls-key", key]);
     let roots = RootCerts::new_with_certs(&[Certificate::from_der(pair.cert.der()).to_owned()]);
-    let tls = TlsConfig::builder().root_certs(roots).build();
+    let tls = TlsConfig::builder()
+        .unversioned_rustls_crypto_provider(needle_storage::tls_provider())
+        .root_certs(roots)
+        .build();
     let agent = ureq::Agent::config_builder().tls_config(tls).proxy(None).build().new_agent();
     let url = format!("https://{}/metrics", server.process().address("http"));
     agent.get(url).call().unwrap().into_body().read_to_string().unwrap()

@@ -12,8 +12,7 @@ CDPATH='' cd "$(dirname "$0")/../.."
 pytest=$(sh deploy/dist/venv.sh packages-venv tests/packages/requirements.txt)
 target=$(dirname "$pytest")
 
-# This Rust has the standard libraries of both targets. It is also the oldest that needle supports.
-export RUSTC="$target/tools/cross/bin/rustc" CARGO_TARGET_DIR="$target/cross"
+export CARGO_TARGET_DIR="$target/cross"
 export NEEDLE_COMMIT=dev CARGO_INCREMENTAL=0
 unset RUSTC_WORKSPACE_WRAPPER OPENSSL_NO_VENDOR
 # The last level wins over those of Cargo.toml, which shortens the build.

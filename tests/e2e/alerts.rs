@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::encrypted::Authority;
 use crate::harness::{Process, Server, json_lines, metric, needle, poll, run, stdout_of, try_get};
 use crate::webhook::Webhook;
 
@@ -298,4 +299,54 @@ fn alertmanager_shows_an_alert_until_it_ends() {
     }
     setup.recover();
     shown(0);
+}
+
+/// Starts a server with a firing alert for the webhook at `url`. `roots` are all CA certificates of
+/// its system.
+fn firing_server(url: &str, roots: &str) -> Server {
+    let data = tempfile::tempdir().unwrap();
+    let path = |name: &str| data.path().join(name);
+    let rules = path("rules.toml");
+    let settings = format!("alert_rules = {rules:?}\n[alerts.webhooks.plain]\nurl = '{url}'\n");
+    std::fs::write(rules, ERRORS).unwrap();
+    std::fs::write(path("needle.toml"), settings).unwrap();
+    std::fs::write(path("roots.pem"), roots).unwrap();
+
+    let mut command = needle(&["serve"]);
+    for listener in ["--otlp-grpc", "--otlp-http", "--http"] {
+        command.args([listener, "127.0.0.1:0"]);
+    }
+    command.arg("--data").arg(path("data")).arg("--config").arg(path("needle.toml"));
+    command.env("SSL_CERT_FILE", path("roots.pem")).env_remove("SSL_CERT_DIR");
+    let server = Server::started(Process::spawn(&mut command), data);
+    server.send_lines(&[1, 2].map(|n| json!({"level": "error", "msg": "failed", "n": n})));
+    server
+}
+
+#[test]
+fn a_system_without_ca_certificates_reaches_a_receiver_by_http() {
+    let hook = Webhook::start();
+    let _server = firing_server(&format!("{}/json", hook.url), "");
+    assert_eq!(hook.requests("/json", 1)[0].body["status"], "firing");
+}
+
+#[test]
+fn a_receiver_by_https_needs_a_ca_of_the_system_and_a_broken_one_does_no_harm() {
+    // The receiver is a second server, which stores each notification as a log.
+    let authority = Authority::new();
+    let flags = authority.flags(false);
+    let receiver = Server::start_with(&Vec::from_iter(flags.iter().map(String::as_str)));
+    let url = receiver.url().replace("http://", "https://") + "/api/v1/logs";
+    let root_of =
+        |authority: &Authority| std::fs::read_to_string(authority.path("ca.pem")).unwrap();
+
+    let stranger = firing_server(&url, &root_of(&Authority::new()));
+    poll("the refusal of the certificate", || {
+        let alerts = stranger.get("/api/v1/alerts", &[]).expect(200);
+        alerts["problems"].to_string().contains("certificate").then_some(())
+    });
+
+    let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+    let _server = firing_server(&url, &format!("{broken}{}", root_of(&authority)));
+    authority.wait_for_record(&receiver);
 }

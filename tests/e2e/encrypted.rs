@@ -89,6 +89,7 @@ impl Authority {
             )
         });
         let tls = TlsConfig::builder()
+            .unversioned_rustls_crypto_provider(needle_storage::tls_provider())
             .root_certs(RootCerts::new_with_certs(&roots))
             .client_cert(own)
             .build();
@@ -131,7 +132,7 @@ impl Authority {
         };
         let mut roots = RootCertStore::empty();
         roots.add(certificates("ca.pem").remove(0)).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = needle_storage::tls_provider();
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -64,7 +64,7 @@ def artifacts(*arguments: str) -> Iterator[tuple[Path, str]]:
     for line in lines([*CARGO, *arguments, "--locked", "--message-format=json"]):
         event = json.loads(line)
         if event["reason"] == "compiler-artifact":
-            # The file names differ, because only `cargo build` links libraries out of `deps`.
+            # The file names differ, because only `cargo build` links libraries out of `build`.
             configuration = [event[key] for key in ("package_id", "target", "features", "profile")]
             yield Path(event["manifest_path"]).parent, json.dumps(configuration)
         elif event["reason"] == "compiler-message" and event["message"]["rendered"] not in messages:
@@ -72,7 +72,7 @@ def artifacts(*arguments: str) -> Iterator[tuple[Path, str]]:
             print(event["message"]["rendered"], end="")
     if messages and "clippy" in os.environ.get("RUSTC_WORKSPACE_WRAPPER", ""):
         pinned = TOOLCHAIN_FILE.read_text(encoding="utf-8").strip()
-        # As in `clippy 0.1.95 (59807616e1 2026-04-14)`.
+        # As in `clippy 0.1.100 (20ddd01716 2026-11-25)`.
         version = subprocess.check_output(["clippy-driver", "--version"], text=True)
         if version.split()[1] == f"0.{pinned}":
             raise StepError("the compiler or Clippy has warnings")

@@ -33,7 +33,7 @@ class Machine(unittest.TestCase):
             self.provide(name)
         self.provide("id", "1000")
         self.provide("cargo", "cargo 1.200.0-nightly (f2d3ce0bd 2026-03-21)")
-        self.provide("node", "v24.0.0")
+        self.provide("node", "v26.0.0")
         self.provide("python3", "Python 3.11.2")
 
     def provide(self, name: str, output: str = "") -> None:
@@ -88,20 +88,25 @@ class Toolchain(Machine):
         assert not self.errors("run", f"DEV_PROGRAM={self.folder}/needle")
         assert re.search("cargo build .*--no-default-features.*\nneedle demo", self.calls())
 
-    def test_the_versions_of_node_are_those_of_vite(self) -> None:
-        lock = json.loads(Path("web/ui/package-lock.json").read_bytes())
-        assert lock["packages"]["node_modules/vite"]["engines"]["node"] == "^20.19.0 || >=22.12.0"
-        for version in ("20.18", "20.19", "21.7", "22.11", "22.12"):
-            self.provide("node", f"v{version}.0")
-            assert bool(self.errors("build")) != (version in ("20.19", "22.12")), version
+    def test_the_oldest_node_is_that_of_the_ui(self) -> None:
+        package = json.loads(Path("web/ui/package.json").read_bytes())
+        oldest = int(package["engines"]["node"].removeprefix(">="))
+        assert f"NODE_MIN: u32 = {oldest};" in Path("web/build.rs").read_text(encoding="utf-8")
+        for major in (oldest - 1, oldest, oldest + 1):
+            self.provide("node", f"v{major}.0.0")
+            assert bool(self.errors("build")) == (major < oldest), major
+
+    def test_versions_of_rust_compare_as_numbers(self) -> None:
+        self.provide("cargo", "cargo 1.99.0")
+        assert "found 1.99: run `rustup update" in self.errors("build")
 
     def test_root_gets_node_from_apt_only_if_that_is_recent(self) -> None:
         self.provide("id", "0")
         self.remove("node")
-        for version in ("18.20.4", "20.19.2"):
+        for version in ("20.19.2", "26.1.0"):
             self.provide("apt-cache", f"nodejs:\n  Candidate: {version}+dfsg-1")
             self.errors("test")
-            assert ("nodejs npm" in self.calls()) == (version == "20.19.2")
+            assert ("nodejs npm" in self.calls()) == (version == "26.1.0")
 
 
 class Runner(Machine):

@@ -38,8 +38,10 @@ pub fn public_data(name: &str) -> PathBuf {
     folder
 }
 
-/// The folder with the built program, such as `target/debug`. Tests are in its folder `deps` (Cargo
-/// book, "Build cache").
+/// The folder with the built program, such as `target/debug`. Cargo keeps its lock file there, and
+/// the tests at a depth that differs between its versions.
 fn profile_folder() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+    let test = std::env::current_exe().unwrap();
+    let folder = test.ancestors().find(|folder| folder.join(".cargo-lock").is_file());
+    folder.expect("a test runs in Cargo's target folder").to_owned()
 }

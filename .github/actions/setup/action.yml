@@ -30,7 +30,7 @@ runs:
         save-if: ${{ inputs.save == 'true' && github.ref == 'refs/heads/main' }}
     - uses: actions/setup-node@v5
       with:
-        node-version: 22
+        node-version: 26
         cache: npm
         cache-dependency-path: web/ui/package-lock.json
     - uses: actions/setup-python@v6

@@ -88,7 +88,9 @@ impl CompiledFormat {
 
 /// A time that was parsed. Its zone, year and date are completed as those of any other time.
 fn time_of(written: &BrokenDownTime, times: &TimestampParser<'_>) -> Option<UnixNanos> {
-    let exact = written.to_timestamp().or_else(|_| written.to_zoned().map(|time| time.timestamp()));
+    let exact = written
+        .to_timestamp()
+        .or_else(|_| written.to_zoned_datetime().map(|time| time.timestamp()));
     if let Ok(time) = exact {
         return u64::try_from(time.as_nanosecond()).ok().map(UnixNanos);
     }

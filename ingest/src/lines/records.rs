@@ -316,7 +316,7 @@ impl LineReader<'_> {
             Kind::Line | Kind::Object if is_bare_object && !record.has_joined_message => None,
             Kind::Entry => sent.as_deref(),
             Kind::Body => None,
-            _ => Some(&*plain).filter(|_| record.member.is_none()),
+            _ => record.member.is_none().then_some(&*plain),
         };
         let original = original.filter(|original| record.entry.text() != Some(original));
         let line = record.line(input, sent.as_deref());

@@ -112,7 +112,7 @@ fn append(
     fields.extend((!repeated.is_empty()).then(|| Field::text("ddtags", repeated.join(","))));
     let mut message = Message::of(Kind::Line, item.len());
     // Tags are no fields of the application.
-    let whole = Some(item).filter(|_| has_own_fields(&fields));
+    let whole = has_own_fields(&fields).then_some(item);
     fields.extend(message.without_times(own));
     service.inspect(|service| message.offer_service(service, Evidence::Envelope));
     reader.push_carried(message, fields, whole)

@@ -90,7 +90,7 @@ fn append(reader: &mut LineReader<'_>, text: &str) -> Result<(), DecodeError> {
     for Field { key, .. } in fields.iter_mut().filter(|it| it.key.starts_with('_')) {
         *key = Cow::Owned(key[1..].to_owned());
     }
-    let whole = Some(text).filter(|_| has_own_fields(&fields));
+    let whole = has_own_fields(&fields).then_some(text);
     let mut message = Message::of(Kind::Line, text.len());
     match level {
         Some(FieldValue::Int(priority)) => message.offer_priority(priority),

@@ -219,7 +219,7 @@ impl Reader<'_> {
     /// What stands between the parts of a date: its sign, or else a blank.
     fn separator(&mut self) -> Option<u8> {
         let has_dot = self.scan.skip(b'.');
-        let sign = [b'-', b'/'].into_iter().find(|sign| self.scan.skip(*sign));
+        let sign = b"-/".iter().copied().find(|sign| self.scan.skip(*sign));
         let has_blank = self.blanks();
         self.scan.skip_text("de ");
         sign.or(has_dot.then_some(b'.')).or(has_blank.then_some(b' '))

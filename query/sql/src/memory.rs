@@ -70,7 +70,7 @@ impl MemoryPool for PlanMemory {
     fn shrink(&self, _: &MemoryReservation, bytes: usize) {
         self.reserved.fetch_sub(bytes, Ordering::Relaxed);
         let repay = |overdrawn: usize| Some(overdrawn.saturating_sub(bytes));
-        let overdrawn = self.overdrawn.fetch_update(Ordering::Relaxed, Ordering::Relaxed, repay);
+        let overdrawn = self.overdrawn.try_update(Ordering::Relaxed, Ordering::Relaxed, repay);
         let charged = bytes.saturating_sub(overdrawn.unwrap_or_default());
         self.account.iter().for_each(|account| account.shrink(charged));
     }
@@ -78,7 +78,7 @@ impl MemoryPool for PlanMemory {
     fn try_grow(&self, reservation: &MemoryReservation, bytes: usize) -> Result<()> {
         let grown =
             |reserved: usize| reserved.checked_add(bytes).filter(|it| *it <= self.bytes_max);
-        if self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_ok() {
+        if self.reserved.try_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_ok() {
             if self.charge(bytes) {
                 return Ok(());
             }

@@ -54,9 +54,7 @@ pub(super) async fn find(
         let mut collector = Collector::new(rule, &known);
         collector.add_causes(answer.causes);
         let mut notes = answer.notes;
-        notes.extend(
-            Some(answer.summary).filter(|_| answer.verdict == crate::Verdict::TooLittleData),
-        );
+        notes.extend((answer.verdict == crate::Verdict::TooLittleData).then_some(answer.summary));
         return Ok(collector.finish(time, &answer.completeness, notes));
     }
     let table = table(engine, rule, rule.query.clone(), window, timeout).await?;

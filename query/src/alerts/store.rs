@@ -346,7 +346,7 @@ impl AlertStore {
             }
             let json =
                 serde_json::to_vec_pretty(&rules).expect("a rule has only texts and numbers");
-            *content = Some(json).filter(|_| !rules.is_empty());
+            *content = (!rules.is_empty()).then_some(json);
             Ok(outcome)
         })
     }

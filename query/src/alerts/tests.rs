@@ -185,7 +185,7 @@ fn the_samples_of_a_percentile_are_the_largest_and_an_empty_group_is_one_of_its_
 
 #[test]
 fn a_cause_is_one_alert_and_comes_with_the_alerts_of_its_victims() {
-    let fail = |it: &mut Fate| it.of("bank").status = Some(502).filter(|_| it.minute > 110.0);
+    let fail = |it: &mut Fate| it.of("bank").status = (it.minute > 110.0).then_some(502);
     let store = TestStore::of_records(&shop::records(1, &|_| 5.0, &fail));
     let causes = |rule: Arc<Rule>| {
         let mut state = RuleState::new(&rule);
@@ -201,7 +201,7 @@ fn a_cause_is_one_alert_and_comes_with_the_alerts_of_its_victims() {
 
 #[test]
 fn rules_share_a_search_for_causes_only_if_they_see_the_same_records() {
-    let fail = |it: &mut Fate| it.of("bank").status = Some(502).filter(|_| it.minute > 110.0);
+    let fail = |it: &mut Fate| it.of("bank").status = (it.minute > 110.0).then_some(502);
     let records = shop::records(1, &|_| 5.0, &fail);
     let store = TestStore::of_records(&records);
     let engine = store.engine();
@@ -316,7 +316,7 @@ fn a_cause_that_has_ended_starts_no_alert() {
 #[test]
 fn a_delay_is_not_the_cause_of_usual_errors() {
     let faults = |it: &mut Fate| {
-        it.of("cart").status = Some(500).filter(|_| it.lot < 0.2);
+        it.of("cart").status = (it.lot < 0.2).then_some(500);
         it.of("cart").own_ms += if it.minute > 110.0 { 9_000.0 } else { 0.0 };
     };
     let store = TestStore::of_records(&shop::records(1, &|_| 10.0, &faults));

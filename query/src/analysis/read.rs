@@ -127,7 +127,7 @@ pub(super) fn sample(
     }
     for rise in rises.iter().filter(|_| unread == 0) {
         let baseline = slicers.get(1).filter(|it| !it.is_whole()).map(Slicer::period);
-        let window = Some(rise.window.clone()).filter(|_| !slicers[0].is_whole());
+        let window = (!slicers[0].is_whole()).then(|| rise.window.clone());
         baseline.iter().chain(&window).try_for_each(|period| all.read_usual(rise, period))?;
     }
     let (timeline, coverage) = all.finish(periods, &counts)?;

@@ -111,7 +111,7 @@ fn fields(cause: &Cause) -> Vec<String> {
 
 /// A service fails with a status where a condition holds.
 fn failing(service: &'static str, code: i64, is_hit: fn(&Fate) -> bool) -> impl Fn(&mut Fate) {
-    move |fate| fate.of(service).status = Some(code).filter(|_| is_hit(fate))
+    move |fate| fate.of(service).status = is_hit(fate).then_some(code)
 }
 
 #[test]
@@ -248,14 +248,14 @@ fn the_fields_name_a_bad_instance_a_bad_release_and_a_customer() {
     assert_eq!(fields(&instance.check("cart", CauseKind::Slow, 60.0)), ["k8s.pod.name=cart-2"]);
     let release = Case::of(|fate| {
         if fate.minute > 90.0 {
-            let status = Some(500).filter(|_| fate.lot < 0.9);
+            let status = (fate.lot < 0.9).then_some(500);
             (fate.of("pay").version, fate.of("pay").status) = ("2.0", status);
         }
     });
     assert_eq!(fields(&release.check("pay", CauseKind::Errors, 90.0)), ["service.version=2.0"]);
     let in_part = Case::of(|fate| {
         if fate.minute > 90.0 {
-            let status = Some(500).filter(|_| fate.lot < 0.3);
+            let status = (fate.lot < 0.3).then_some(500);
             (fate.of("pay").version, fate.of("pay").status) = ("2.0", status);
         }
     });
@@ -284,7 +284,7 @@ fn two_faults_at_once_are_two_causes_and_failures_come_first() {
     let case = Case::of(|fate| {
         if fate.minute > 90.0 {
             fate.of("web").own_ms += 800.0;
-            fate.of("cart").status = Some(500).filter(|_| fate.lot < 0.15);
+            fate.of("cart").status = (fate.lot < 0.15).then_some(500);
         }
     });
     assert_eq!(named(&case.why()), [("cart", CauseKind::Errors), ("web", CauseKind::Slow)]);

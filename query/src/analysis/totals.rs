@@ -69,8 +69,8 @@ impl Totals {
             trend: trend(timeline, &all),
             is_estimate,
             scale,
-            hashes: Some(hashes)
-                .filter(|_| has_ids && all.iter().all(|it| it.hash.is_some() || it.added <= 1.0)),
+            hashes: (has_ids && all.iter().all(|it| it.hash.is_some() || it.added <= 1.0))
+                .then_some(hashes),
         }
     }
 }

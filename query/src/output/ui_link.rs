@@ -15,7 +15,7 @@ pub fn page_link(
 ) -> String {
     let (path, fixed) = page.split_once('?').unwrap_or((page, ""));
     let mut parameters = form_urlencoded::Serializer::new(fixed.to_owned());
-    parameters.extend_pairs(Some(("q", query)).filter(|_| !query.is_empty()));
+    parameters.extend_pairs((!query.is_empty()).then_some(("q", query)));
     parameters.append_pair("from", &start.map_or_else(|| "all".to_owned(), time_text));
     parameters.extend_pairs(end.map(|end| ("to", time_text(end))));
     format!("{path}?{}", parameters.finish())

@@ -149,7 +149,7 @@ impl Cells {
             (*first, *last, *number) = (time.min(*first), time.max(*last), cell as u32);
         }
         self.is_too_large = self.cells.len() > self.slots.cells_max();
-        Some(numbers).filter(|_| !self.is_too_large)
+        (!self.is_too_large).then_some(numbers)
     }
 
     /// The table with the payload of each cell; none if it is too large.
@@ -175,7 +175,7 @@ impl Cells {
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("its lists and maps know their lengths")
+    postcard::to_vec(value).expect("its lists and maps know their lengths")
 }
 
 /// A file of a rollup, unless it takes too much space for its records.

@@ -132,7 +132,7 @@ fn decoded(rows: &[Row], signal: Signal) -> DecodedRequest {
                 ..SpanRow::default()
             });
         } else {
-            let resource = Some(resource.as_str()).filter(|_| row.service != WITHOUT_RESOURCE);
+            let resource = (row.service != WITHOUT_RESOURCE).then_some(resource.as_str());
             logs.set_resource(resource, Some(row.service));
             row.attributes.iter().for_each(|(key, value)| logs.attributes().push(key, value));
             let body = Some((ValueKind::String, row.text));
@@ -161,12 +161,12 @@ fn decoded_records(records: &[Record], signal: Signal) -> DecodedRequest {
         };
         let mut resource = String::new();
         Value::Map(common.resource.to_vec()).write_json(&mut resource);
-        let resource = Some(resource.as_str()).filter(|_| !common.resource.is_empty());
+        let resource = (!common.resource.is_empty()).then_some(resource.as_str());
         match record {
             Record::Span(span) => {
                 let mut scope = String::new();
                 Value::Map(common.scope.to_vec()).write_json(&mut scope);
-                spans.set_scope(Some(scope.as_str()).filter(|_| !common.scope.is_empty()));
+                spans.set_scope((!common.scope.is_empty()).then_some(scope.as_str()));
                 spans.set_resource(resource, Some(&common.service));
                 common.attributes.iter().for_each(|(key, it)| spans.attributes().push(key, it));
                 let linked = span.links.iter().filter_map(|link| link.trace_id.zip(link.span_id));

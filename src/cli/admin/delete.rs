@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal, Write};
 
 use anyhow::{Context, bail};
 use clap::{ArgGroup, Args};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use needle_api::time::Rfc3339Time;
 use needle_api::{DeleteAnswer, MatchedText, RecordsOfService, RetentionAnswer};
 
@@ -75,7 +75,7 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     if command.retention {
         return confirm_retention(command, &client);
     }
-    let mut parameters: Parameters = command.range(&Zoned::now())?.parameters();
+    let mut parameters: Parameters = command.range(&ZonedDateTime::now())?.parameters();
     parameters.extend(command.id.clone().map(|id| ("id", id)));
     parameters.extend(command.query.clone().map(|query| ("q", query)));
     parameters.extend(command.by.clone().map(|by| ("by", by)));
@@ -143,7 +143,7 @@ fn confirm_retention(command: &DeleteCommand, client: &Client) -> anyhow::Result
 impl DeleteCommand {
     /// The time range, which it prints. A script that was written for version 0.2.0 must not delete
     /// more than it did, so with `--yes` a word such as `today` keeps the bounds of that version.
-    fn range(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+    fn range(&self, now: &ZonedDateTime) -> anyhow::Result<TimeRange> {
         let meant = self.time.range(now)?;
         let released = self.time.range_with_days_from_now(now)?;
         let mut range = meant;

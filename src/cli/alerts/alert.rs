@@ -1,7 +1,7 @@
 //! Prints alerts.
 
 use anstyle::Style;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use needle_api::alert::{Alert, AlertState};
 use needle_api::name_of;
 use needle_query::human_duration;
@@ -47,7 +47,7 @@ fn title(alert: &Alert) -> String {
 pub(super) fn lines(
     alert: &Alert,
     url: &str,
-    now: &Zoned,
+    now: &ZonedDateTime,
     paint: TextStyler,
     columns: Option<usize>,
 ) -> Vec<String> {
@@ -69,7 +69,7 @@ pub(super) fn lines(
 }
 
 /// One line for each alert that has fired.
-pub(super) fn table(alerts: &[Parsed<'_, Alert>], now: &Zoned) -> Vec<String> {
+pub(super) fn table(alerts: &[Parsed<'_, Alert>], now: &ZonedDateTime) -> Vec<String> {
     let cells = |(_, alert): &Parsed<'_, Alert>| {
         let lasted = alert.fired.zip(alert.ended).map(|(fired, ended)| {
             let seconds = (ended.since(fired) as f64 / 1e9).round() as i64;

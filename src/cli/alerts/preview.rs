@@ -70,7 +70,7 @@ pub(super) fn run(command: &TestCommand) -> anyhow::Result<ExitStatus> {
             }
             whole => whole.with_context(|| format!("rule {:?}", rule.name))?,
         };
-        let count = Some(plural(alerts.len() as u64, "alert")).filter(|_| !partial);
+        let count = (!partial).then_some(plural(alerts.len() as u64, "alert"));
         let about = |note| format!("rule {:?}: {note}", rule.name);
         all.notes.extend(count.into_iter().chain(notes).map(about));
         all.alerts.extend(alerts);

@@ -1,7 +1,7 @@
 //! `needle alerts rules`: lists the rules of the server.
 
 use clap::Args;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use needle_api::alert::{AlertRuleStatus, AlertRulesAnswer, RuleText};
 use needle_api::time::Rfc3339Time;
 
@@ -41,7 +41,7 @@ pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
     Ok(super::found(!rules.is_empty()))
 }
 
-fn table(rules: &[Parsed<'_, AlertRuleStatus>], now: &Zoned) -> Vec<String> {
+fn table(rules: &[Parsed<'_, AlertRuleStatus>], now: &ZonedDateTime) -> Vec<String> {
     let cells = |(_, status): &Parsed<'_, AlertRuleStatus>| {
         let RuleText { name, query, why, window, every, .. } = &status.rule;
         let [window, every] = [window, every].map(|it| it.clone().unwrap_or_default());

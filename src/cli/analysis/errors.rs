@@ -2,7 +2,7 @@
 
 use anstyle::Style;
 use clap::Args;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use needle_api::time::Rfc3339Time;
 use needle_api::{ErrorGroup, ErrorsAnswer};
 
@@ -115,7 +115,7 @@ impl Row for ErrorGroup {
 fn lines(
     group: &ErrorGroup,
     folded: &[&ErrorGroup],
-    now: &Zoned,
+    now: &ZonedDateTime,
     paint: TextStyler,
     columns: Option<usize>,
 ) -> Vec<String> {

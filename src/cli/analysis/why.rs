@@ -3,7 +3,7 @@
 use anstyle::Style;
 use anyhow::Context as _;
 use clap::Args;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use needle_api::time::Rfc3339Time;
 use needle_api::{Cause, CauseField, Evidence, WhyAnswer, name_of};
 
@@ -106,7 +106,12 @@ impl Row for Cause {
 }
 
 /// The lines of a cause. A terminal of so many `columns` gets long lines wrapped.
-fn lines(cause: &Cause, now: &Zoned, paint: TextStyler, columns: Option<usize>) -> Vec<String> {
+fn lines(
+    cause: &Cause,
+    now: &ZonedDateTime,
+    paint: TextStyler,
+    columns: Option<usize>,
+) -> Vec<String> {
     let when = match cause.ended {
         Some(ended) => format!("from {} to {}", clock(cause.began, now), clock(ended, now)),
         None => format!("since {}", clock(cause.began, now)),

@@ -103,7 +103,7 @@ fn short_flags(command: &Command, letters: &str) -> Option<bool> {
 fn accepts(command: &Command, flag: &Arg, value: &str) -> bool {
     let value = value.strip_prefix('=').unwrap_or(value);
     if matches!(flag.get_id().as_str(), "since" | "until") {
-        return parse_time(value, &jiff::Zoned::now()).is_ok();
+        return parse_time(value, &jiff::ZonedDateTime::now()).is_ok();
     }
     let typed = format!("--{}={value}", flag.get_long().unwrap_or_default());
     let error = command.clone().try_get_matches_from([command.get_name(), &typed]).err();

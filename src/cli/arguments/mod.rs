@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use needle_ingest::Charset;
 use needle_query::{Query, QueryError, condition_text};
 
@@ -146,8 +146,8 @@ impl<F: ValueEnum + Send + Sync + 'static> OutputArguments<F> {
 
 impl OutputArguments {
     /// The current time in the zone of the output.
-    pub(crate) fn now(&self) -> Zoned {
-        Zoned::now().with_time_zone(self.timezone.clone())
+    pub(crate) fn now(&self) -> ZonedDateTime {
+        ZonedDateTime::now().with_time_zone(self.timezone.clone())
     }
 
     /// The format asked for.
@@ -257,7 +257,7 @@ impl TimeArguments {
     pub(crate) fn range_or_last(
         &self,
         length: SignedDuration,
-        now: &Zoned,
+        now: &ZonedDateTime,
     ) -> anyhow::Result<TimeRange> {
         let mut range = self.range(now)?;
         let end = *range.end.get_or_insert(now.timestamp());
@@ -266,7 +266,10 @@ impl TimeArguments {
     }
 
     /// The range that version 0.2.0 read, for which `today` was the present time of day.
-    pub(crate) fn range_with_days_from_now(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+    pub(crate) fn range_with_days_from_now(
+        &self,
+        now: &ZonedDateTime,
+    ) -> anyhow::Result<TimeRange> {
         let moved = |text: &Option<String>| {
             let days = text.as_deref().and_then(time::days_from_today);
             days.map(|days| format!("{days:+}d")).or_else(|| text.clone())
@@ -286,7 +289,7 @@ impl TimeArguments {
     }
 
     /// The range in the time zone of `now`.
-    pub(crate) fn range(&self, now: &Zoned) -> anyhow::Result<TimeRange> {
+    pub(crate) fn range(&self, now: &ZonedDateTime) -> anyhow::Result<TimeRange> {
         let point = |flag: &str, text: &Option<String>| -> anyhow::Result<Option<Timestamp>> {
             text.as_deref()
                 .map(|text| time::parse_time(text, now).with_context(|| format!("--{flag}")))
@@ -411,7 +414,7 @@ mod tests {
 
     #[test]
     fn until_may_not_precede_since() {
-        let now: Zoned = "2026-11-20T09:30:00Z[UTC]".parse().unwrap();
+        let now: ZonedDateTime = "2026-11-20T09:30:00Z[UTC]".parse().unwrap();
         let arguments = |since: &str, until: &str| TimeArguments {
             since: Some(since.to_owned()),
             until: Some(until.to_owned()),

@@ -3,7 +3,7 @@
 use anyhow::{Context, bail};
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, ToSpan, Zoned};
+use jiff::{Span, Timestamp, ToSpan, ZonedDateTime};
 pub(crate) use needle_query::human_duration;
 use needle_storage::predicate::length_of_time;
 
@@ -15,7 +15,7 @@ const TIME_FORMS: &str =
 ///
 /// Two rules suit logs: a duration is in the past (`15m` is 15 minutes ago), and a clock time or
 /// weekday that is still to come means the previous one.
-pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
+pub(crate) fn parse_time(text: &str, now: &ZonedDateTime) -> anyhow::Result<Timestamp> {
     let text = text.trim();
     match text.to_ascii_lowercase().as_str() {
         "" => bail!("the time is missing: try {TIME_FORMS}"),
@@ -46,7 +46,7 @@ pub(crate) fn parse_time(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
         return Ok(exact);
     }
     if let Some(year) = year(text) {
-        return Ok(year.to_zoned(now.time_zone().clone())?.timestamp());
+        return Ok(year.to_zoned_datetime(now.time_zone().clone())?.timestamp());
     }
     // jiff would drop the offset of `06:43:27+05:00`.
     let clock = text.parse::<Time>().ok().filter(|_| !text.contains(['+', '-', '[']));
@@ -117,7 +117,7 @@ fn epoch(text: &str) -> Option<anyhow::Result<Timestamp>> {
     )
 }
 
-fn before(now: &Zoned, text: &str, span: Span) -> anyhow::Result<Timestamp> {
+fn before(now: &ZonedDateTime, text: &str, span: Span) -> anyhow::Result<Timestamp> {
     let ago = if text.starts_with('+') { span } else { span.abs().negate() };
     Ok(now
         .checked_add(ago)
@@ -127,20 +127,20 @@ fn before(now: &Zoned, text: &str, span: Span) -> anyhow::Result<Timestamp> {
 
 /// Complete forms: RFC 3339, with a zone in brackets, or a date with or without a time
 /// in the zone of `now`.
-fn exact(text: &str, now: &Zoned) -> Option<Timestamp> {
+fn exact(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     if let Ok(timestamp) = text.parse::<Timestamp>() {
         return Some(timestamp);
     }
-    if let Ok(zoned) = text.parse::<Zoned>() {
+    if let Ok(zoned) = text.parse::<ZonedDateTime>() {
         return Some(zoned.timestamp());
     }
     // jiff does not parse a weekday or a clock time as a DateTime, so nothing is added from today
     // here.
     let local: DateTime = text.parse().ok()?;
-    local.to_zoned(now.time_zone().clone()).ok().map(|zoned| zoned.timestamp())
+    local.to_zoned_datetime(now.time_zone().clone()).ok().map(|zoned| zoned.timestamp())
 }
 
-fn in_words(text: &str, now: &Zoned) -> anyhow::Result<Timestamp> {
+fn in_words(text: &str, now: &ZonedDateTime) -> anyhow::Result<Timestamp> {
     let unknown = || format!("can't read {text:?} as a time: try {TIME_FORMS}");
     if is_clock_with_unit(text) {
         bail!(unknown());
@@ -174,7 +174,7 @@ fn is_clock_with_unit(text: &str) -> bool {
         && matches!(unit.as_str(), "h" | "m" | "s" | "d" | "hr" | "hrs" | "min" | "ms")
 }
 
-fn last_one(zoned: Zoned, now: &Zoned, step: Span) -> anyhow::Result<Timestamp> {
+fn last_one(zoned: ZonedDateTime, now: &ZonedDateTime, step: Span) -> anyhow::Result<Timestamp> {
     let past = if zoned > *now { zoned.checked_sub(step)? } else { zoned };
     Ok(past.timestamp())
 }
@@ -221,7 +221,7 @@ mod tests {
     use crate::duration::parse_duration;
 
     /// A Friday.
-    fn now() -> Zoned {
+    fn now() -> ZonedDateTime {
         "2026-11-20T09:30:00+01:00[Europe/Berlin]".parse().unwrap()
     }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use needle_storage::tls_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -32,7 +33,8 @@ pub(crate) fn tls(arguments: &ServerArguments) -> Result<TlsConfig, ConfigError>
         )),
         _ => None,
     };
-    Ok(TlsConfig::builder().root_certs(roots).client_cert(own).build())
+    let config = TlsConfig::builder().unversioned_rustls_crypto_provider(tls_provider());
+    Ok(config.root_certs(roots).client_cert(own).build())
 }
 
 /// The same for gRPC, which is HTTP/2.
@@ -49,7 +51,7 @@ pub(super) fn rustls_config(arguments: &ServerArguments) -> anyhow::Result<Clien
     if let Some(path) = &arguments.ca_file {
         roots.add_parsable_certificates(ders("--ca-file", path)?);
     }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = tls_provider();
     let algorithms = provider.signature_verification_algorithms;
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?

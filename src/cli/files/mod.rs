@@ -13,7 +13,7 @@ use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use needle_ingest::BodyFilter;
 use needle_query::Query;
 use needle_storage::model::UnixNanos;
@@ -75,7 +75,7 @@ pub(crate) fn named() -> Option<&'static Files> {
 /// and has the length `default`.
 pub(crate) fn closed_range(
     time: &TimeArguments,
-    now: &Zoned,
+    now: &ZonedDateTime,
     default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
     match named().and_then(|files| files.loaded()?.server.time_range()) {
@@ -88,7 +88,7 @@ pub(crate) fn closed_range(
 /// time of the import. Until then, the services of an old file would seem to be silent.
 pub(crate) fn closed_range_of_activity(
     time: &TimeArguments,
-    now: &Zoned,
+    now: &ZonedDateTime,
     default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
     match named().and_then(Files::range_of_own_times) {

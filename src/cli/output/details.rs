@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use anstyle::Style;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use needle_storage::model::UnixNanos;
 
 use super::shown;
@@ -39,8 +39,8 @@ pub(crate) fn labelled(
 }
 
 /// A time of day, with its date unless that is today.
-pub(crate) fn clock(time: UnixNanos, now: &Zoned) -> String {
-    let time = timestamp(time).to_zoned(now.time_zone().clone());
+pub(crate) fn clock(time: UnixNanos, now: &ZonedDateTime) -> String {
+    let time = timestamp(time).to_zoned_datetime(now.time_zone().clone());
     time.strftime(if time.date() == now.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" })
         .to_string()
 }

@@ -54,7 +54,11 @@ pub(crate) fn human(
         let time = value.as_str().and_then(|time| time.parse::<Timestamp>().ok());
         time.filter(|_| *zone != TimeZone::UTC).map_or_else(
             || visible(&plain(value)).into_owned(),
-            |time| time.to_zoned(zone.clone()).strftime("%Y-%m-%dT%H:%M:%S%.9f%:z").to_string(),
+            |time| {
+                time.to_zoned_datetime(zone.clone())
+                    .strftime("%Y-%m-%dT%H:%M:%S%.9f%:z")
+                    .to_string()
+            },
         )
     };
     Ok(values

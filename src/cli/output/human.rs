@@ -196,12 +196,13 @@ pub(crate) fn wider(columns: usize, service: &str) -> usize {
 
 /// `2026-11-20 14:03:11.204 +01:00`.
 pub(crate) fn clock(time: Timestamp, zone: &TimeZone) -> String {
-    time.to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S%.3f %:z").to_string()
+    time.to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S%.3f %:z").to_string()
 }
 
 /// `2026-11-20 14:03:11.204+01`, as ISO 8601 shortens the offset; `Z` for UTC.
 fn short_clock(time: Timestamp, zone: &TimeZone) -> String {
-    let text = time.to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S%.3f%:z").to_string();
+    let text =
+        time.to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S%.3f%:z").to_string();
     match text.strip_suffix("+00:00") {
         Some(utc) => format!("{utc}Z"),
         None => text.strip_suffix(":00").unwrap_or(&text).to_owned(),

@@ -169,7 +169,9 @@ impl Splitter {
         let found = match feed {
             [_] if self.has_returns => memchr::memchr2(b'\n', b'\r', unsearched),
             [_] => memchr::memchr(b'\n', unsearched),
-            _ => unsearched.chunks_exact(2).position(|unit| unit == feed).map(|at| at * 2),
+            _ => {
+                unsearched.as_chunks::<2>().0.iter().position(|unit| unit == feed).map(|at| at * 2)
+            }
         };
         self.searched += found.unwrap_or(unsearched.len());
         (self.searched + found.map_or(0, |_| feed.len()), found.is_some())

@@ -390,7 +390,7 @@ impl<'a> Waterfall<'a> {
                 let time = row
                     .node
                     .shown(record.timestamp)
-                    .to_zoned(self.zone.clone())
+                    .to_zoned_datetime(self.zone.clone())
                     .strftime("%H:%M:%S%.3f")
                     .to_string();
                 let style = if record.is_error() { level_style(&record) } else { DIM };
@@ -433,7 +433,8 @@ impl<'a> Waterfall<'a> {
         let colon = if wanted.is_empty() && !mentions.has_more { "" } else { ":" };
         let mut lines = vec![format!("its id is also mentioned in {more}{count}{colon}")];
         for record in wanted {
-            let time = record.timestamp.to_zoned(self.zone.clone()).strftime("%H:%M:%S%.3f");
+            let time =
+                record.timestamp.to_zoned_datetime(self.zone.clone()).strftime("%H:%M:%S%.3f");
             let time = self.paint.on(DIM, &time.to_string());
             let service = paint_service(&record.service, &visible(&record.service), self.paint);
             let taken = width(&record.service) + 16;

@@ -53,7 +53,7 @@ pub(super) fn encode(history: &[Mark]) -> String {
     let steps = Vec::from_iter(history.iter().map(|mark| {
         (mark.offset - std::mem::replace(&mut previous, mark.offset), mark.hash.to_le_bytes())
     }));
-    STANDARD_NO_PAD.encode(postcard::to_allocvec(&steps).expect("a list has a length"))
+    STANDARD_NO_PAD.encode(postcard::to_vec(&steps).expect("a list has a length"))
 }
 
 /// Reads the text of a history. None if it is empty or damaged.

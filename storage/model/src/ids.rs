@@ -447,7 +447,7 @@ fn hex<const N: usize>(digits: &[u8]) -> Option<[u8; N]> {
     }
     // Without a branch for each digit, which is a letter by chance.
     let (mut bytes, mut all) = ([0; N], 0);
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+    for (byte, pair) in bytes.iter_mut().zip(digits.as_chunks::<2>().0) {
         let (high, low) = (NIBBLES[usize::from(pair[0])], NIBBLES[usize::from(pair[1])]);
         all |= high | low;
         *byte = high << 4 | low;

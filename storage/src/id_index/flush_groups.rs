@@ -141,12 +141,13 @@ impl FlushGroups {
     pub(super) fn parse_short(bytes: &[u8], groups: u32) -> Option<FlushGroups> {
         let number =
             |bytes: &[u8], at: usize| u32::from_le_bytes(std::array::from_fn(|n| bytes[at + n]));
-        let range = |bytes: &[u8]| FlushRange {
+        let range = |bytes: &[u8; SHORT_RANGE_BYTES]| FlushRange {
             first: number(bytes, 0).into(),
             last: number(bytes, 4).into(),
             group: number(bytes, 8),
         };
-        FlushGroups::of_ranges(bytes.chunks_exact(SHORT_RANGE_BYTES).map(range).collect(), groups)
+        let (ranges, _) = bytes.as_chunks();
+        FlushGroups::of_ranges(ranges.iter().map(range).collect(), groups)
     }
 }
 

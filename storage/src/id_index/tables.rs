@@ -46,7 +46,7 @@ impl Tables {
             tables.groups = Some(groups);
         } else {
             let ends = take_numbers(&mut rest, 2 * header.covered_ranges as usize, 8)?;
-            let ranges = ends.chunks_exact(2).map(|ends| ends[0]..=ends[1]);
+            let ranges = ends.as_chunks::<2>().0.iter().map(|ends| ends[0]..=ends[1]);
             tables.covered = FlushIdSet::of_ranges(ranges.filter(|it| !it.is_empty()).collect());
             tables.sources = take_numbers(&mut rest, header.sources as usize, 8)?;
             let count = group_pages::count(header.flush_ranges) as usize;

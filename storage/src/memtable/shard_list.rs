@@ -380,7 +380,7 @@ mod tests {
                 };
                 let early = list.select(|it| it.time_min < UnixNanos(3)).map(|(at, _)| at);
                 prop_assert!(early.eq(numbers_of(&|it| it.time_min < UnixNanos(3))));
-                let covered = FlushIdSet::of_ranges(vec![2..=20]);
+                let covered = FlushIdSet::of_range(2..=20);
                 let is_open = |it: &ShardMeta| it.flush_ids.last().is_none_or(|id| !covered.contains(id));
                 prop_assert!(list.not_covered(&covered).into_iter().eq(numbers_of(&is_open)));
                 for flush_id in 0..60 {

@@ -182,7 +182,7 @@ mod tests {
             bytes: 1,
             format: 1,
             footer: FooterRegion::default(),
-            flush_ids: FlushIdSet::of_ranges(vec![first..=last]),
+            flush_ids: FlushIdSet::of_range(first..=last),
         };
         IntactShard { meta, name, records: vec![(record, record)], listed: false, is_saved: false }
     }

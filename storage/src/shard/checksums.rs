@@ -78,8 +78,5 @@ fn to_base64<S: Serializer>(sums: &[u32], serializer: S) -> Result<S::Ok, S::Err
 fn from_base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u32>, D::Error> {
     let bytes =
         BASE64.decode(String::deserialize(deserializer)?).map_err(serde::de::Error::custom)?;
-    Ok(bytes
-        .chunks_exact(4)
-        .map(|sum| u32::from_le_bytes(sum.try_into().expect("four bytes")))
-        .collect())
+    Ok(bytes.as_chunks::<4>().0.iter().map(|sum| u32::from_le_bytes(*sum)).collect())
 }

@@ -19,7 +19,12 @@ pub(crate) struct FlushIdSet {
 impl FlushIdSet {
     /// One flush.
     pub(crate) fn one(number: u64) -> FlushIdSet {
-        FlushIdSet { ranges: vec![number..=number] }
+        FlushIdSet::of_range(number..=number)
+    }
+
+    /// The flushes of a range that is not empty.
+    pub(crate) fn of_range(range: RangeInclusive<u64>) -> FlushIdSet {
+        FlushIdSet { ranges: vec![range] }
     }
 
     /// Whether the set contains a flush id.
@@ -149,7 +154,7 @@ impl FromStr for FlushIdSet {
         let range = |part: &str| {
             let (start, end) = part.split_once('-').unwrap_or((part, part));
             let (start, end) = (start.parse().ok()?, end.parse().ok()?);
-            (start <= end).then_some(FlushIdSet { ranges: vec![start..=end] })
+            (start <= end).then_some(FlushIdSet::of_range(start..=end))
         };
         let parts = text.split(',').filter(|_| !text.is_empty());
         let parts: Vec<FlushIdSet> = parts

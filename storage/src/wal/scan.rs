@@ -98,9 +98,9 @@ impl ScanPosition {
     fn is_in_unsynced_write(&self, hole: &Range<usize>) -> bool {
         // Preallocated space reads as zeros until it is written (fallocate(2)).
         let first_end = (hole.start + 1).next_multiple_of(SECTOR_BYTES).min(hole.end);
-        let others = self.bytes[first_end..hole.end].chunks_exact(SECTOR_BYTES);
-        let mut sectors = std::iter::once(&self.bytes[hole.start..first_end]).chain(others);
-        if !sectors.any(|sector| sector.iter().all(|byte| *byte == 0)) {
+        let first = &self.bytes[hole.start..first_end];
+        let (others, _) = self.bytes[first_end..hole.end].as_chunks::<SECTOR_BYTES>();
+        if first.iter().any(|byte| *byte != 0) && !others.contains(&[0; SECTOR_BYTES]) {
             return false;
         }
         let missing = SeqNo(self.last.0.saturating_add(1));

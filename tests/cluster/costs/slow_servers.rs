@@ -45,7 +45,7 @@ fn a_cold_query_reads_shards_side_by_side() {
         node.get("/api/v1/aggregate", &[("q", "time<2000-01-01 | count()")]).expect(200);
         store.set_delay(Duration::from_millis(30));
         let (parameters, began) =
-            (Vec::from_iter(Some(("q", query)).filter(|_| !query.is_empty())), Instant::now());
+            (Vec::from_iter((!query.is_empty()).then_some(("q", query))), Instant::now());
         let ask = || drop(node.get(&format!("/api/v1/{route}"), &parameters).expect(200));
         let reads = store.during(SHARD_READS, ask);
         let (count, depth, seconds) =

@@ -67,7 +67,7 @@ pub(super) fn pipeline<'k>(
     let needs_parser = !stored.needing_parser(&uses).is_empty();
     let tests_errors = stored.has_errors() && !uses.is_empty() && !later.iter().any(drops_error);
     let is_simple = !needs_parser && !tests_errors && !stored.has_choices(&uses);
-    let probe = Some(probe).filter(|_| can_be_stored && can_learn_more && !is_simple);
+    let probe = (can_be_stored && can_learn_more && !is_simple).then_some(probe);
     if can_be_stored && !needs_parser {
         return Ok(translate(stages, Some(stored))?.with_probe(probe));
     }

@@ -276,7 +276,7 @@ impl Finding {
     /// The address that most of its failed visits name for a call without a span.
     pub(crate) fn address(&self, timeline: &Timeline) -> Option<Name> {
         let address_of = |point: &Point| {
-            let visit = Some(timeline.visit(point)).filter(|_| point.call.is_none())?;
+            let visit = point.call.is_none().then_some(timeline.visit(point))?;
             visit.failed_address(&timeline.names).filter(|it| timeline.uses(visit, *it))
         };
         self.failure(timeline).and_then(|_| majority(self.rise.hurt.iter().map(address_of)))

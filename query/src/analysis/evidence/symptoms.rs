@@ -102,7 +102,7 @@ impl<'f> Writer<'f> {
             true => named("name", operation),
             false => named(LABEL, operation),
         };
-        self.draft.offer(role, Some(condition).filter(|_| !operation.is_empty()));
+        self.draft.offer(role, (!operation.is_empty()).then_some(condition));
         self.draft.offer_kinds();
     }
 

@@ -227,7 +227,7 @@ fn a_step_that_slowly_becomes_rarer_is_no_cause() {
 fn the_fields_of_a_cause_are_those_of_all_its_messages() {
     let causes = check(1, |plan| {
         let error = if plan.pod == "a" { "cannot write the spool" } else { "cannot write the log" };
-        plan.error = Some(error).filter(|_| plan.minute > 80.0 && plan.lot < 0.5);
+        plan.error = (plan.minute > 80.0 && plan.lot < 0.5).then_some(error);
     });
     assert!(causes[0].fields.is_empty(), "{causes:#?}");
 }

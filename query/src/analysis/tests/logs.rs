@@ -24,7 +24,7 @@ fn cause_of(error: &str) -> Cause {
             let body = Some(Value::String("request".to_owned()));
             Record::Log(Log { common, severity, body, ..Log::default() })
         };
-        let new = Some(error).filter(|_| number >= 900 && number % 2 == 1);
+        let new = (number >= 900 && number % 2 == 1).then_some(error);
         let error = new.or(number.is_multiple_of(10).then_some("cart is empty"));
         let callee = error.is_none().then(|| log(5, "stock", None));
         [log(0, "edge", None), log(9, "edge", error)].into_iter().chain(callee)

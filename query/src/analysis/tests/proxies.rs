@@ -33,7 +33,7 @@ impl Request {
 
     fn log(&mut self, service: &str, ms: i64, severity: Severity, pairs: &[(&str, &str)]) {
         let pod = format!("{service}-{}", self.instance());
-        let pod = Some(("pod", pod.as_str())).filter(|_| service != "nginx");
+        let pod = (service != "nginx").then_some(("pod", pod.as_str()));
         let pairs = pairs.iter().copied().chain(pod);
         let ms = ms + self.added_ms;
         let common = CommonFields {

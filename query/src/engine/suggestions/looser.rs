@@ -162,7 +162,7 @@ fn loosened(term: &Term, written: &str, has_matches: bool) -> Loosened {
     match (&term.field, &term.value) {
         (None, _) => {
             forms.extend(forms_of_text(written, has_matches));
-            words = Some(written.trim_matches('"').to_owned()).filter(|_| !has_matches);
+            words = (!has_matches).then(|| written.trim_matches('"').to_owned());
         }
         (Some(field), Some(value)) => forms.extend(forms_of_value(field, value, has_matches)),
         // The flags `-E` and `-F` search only the line, and a row may show a text of the server.

@@ -95,7 +95,7 @@ fn corrected(term: &Term, written: &str, prober: &Prober<'_>) -> Option<String> 
     let is_known = prober.finds(&format!("{}:*", listed(typed_name))) != Some(false);
     let names = if is_known { vec![typed_name.to_owned()] } else { names_like(typed_name, prober) };
     for name in names.iter().map(|name| listed(name)) {
-        let renamed = Some(format!("{name}{test}")).filter(|_| !is_known);
+        let renamed = (!is_known).then(|| format!("{name}{test}"));
         let respelled = || {
             let value = value_like(name.trim_matches('"'), term.value.as_deref()?, prober)?;
             Some(format!("{name}:{}", listed(&value)))

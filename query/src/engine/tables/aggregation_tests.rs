@@ -69,7 +69,7 @@ fn text_of(row: &Row, field: &str) -> Option<String> {
         "status" => {
             row.span.then(|| ["unset", "ok", "error"][usize::from(row.severity % 3)].to_owned())
         }
-        "trace" => Some(format!("{:02x}", row.trace).repeat(16)).filter(|_| row.trace > 0),
+        "trace" => (row.trace > 0).then_some(format!("{:02x}", row.trace).repeat(16)),
         "host.name" => Some(format!("h{}", row.trace)),
         "code" => Some(row.attribute("code").map_or_else(|| "200".to_owned(), Value::text)),
         key => row.attribute(key).map(Value::text),

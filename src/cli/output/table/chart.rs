@@ -119,7 +119,7 @@ fn silent_times<'a>(
             return time.checked_add(width).ok();
         }
         let days = Span::new().try_days(width_ns / DAY_NS).ok()?;
-        Some(time.to_zoned(zone.clone()).checked_add(days).ok()?.timestamp())
+        Some(time.to_zoned_datetime(zone.clone()).checked_add(days).ok()?.timestamp())
     };
     let between = move |pair: &[Timestamp]| {
         let end = pair[1];

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 use serde_json::value::RawValue;
 
@@ -108,7 +108,7 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     }
     let query = command.selection.query(&command.query, Some(&command.server), command.quiet)?;
     let zone = command.timezone.clone().unwrap_or_else(TimeZone::system);
-    let range = command.time.range(&Zoned::now().with_time_zone(zone))?;
+    let range = command.time.range(&ZonedDateTime::now().with_time_zone(zone))?;
     let client = Client::new(&command.server)?;
     let search = Search { query, range, newest_first: false };
     let mut pages = client.search(&search, (!search.is_sorted()).then_some(FIRST_PAGE_RECORDS));

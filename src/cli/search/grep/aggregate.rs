@@ -42,7 +42,7 @@ pub(super) fn parameters(command: &GrepCommand, query: &Query) -> Parameters {
 
 /// None for UTC. A zone without a name is sent as its present offset.
 fn zone_name(zone: &TimeZone) -> Option<String> {
-    let offset = || Timestamp::now().to_zoned(zone.clone()).strftime("%:z").to_string();
+    let offset = || Timestamp::now().to_zoned_datetime(zone.clone()).strftime("%:z").to_string();
     let name = zone.iana_name().map_or_else(offset, str::to_owned);
     (!matches!(name.as_str(), "UTC" | "Etc/UTC" | "+00:00")).then_some(name)
 }

@@ -75,7 +75,9 @@ fn sentence(command: &GrepCommand, suggestion: &Suggestion) -> String {
     let text = shown(&suggestion.remark.text);
     let Some(start) = suggestion.start else { return text };
     let minute = |time: Timestamp| {
-        time.to_zoned(command.output.timezone.clone()).strftime("%Y-%m-%dT%H:%M").to_string()
+        time.to_zoned_datetime(command.output.timezone.clone())
+            .strftime("%Y-%m-%dT%H:%M")
+            .to_string()
     };
     let has_end = command.time.until.is_some() || command.time.at.is_some();
     let flags = format!("{}--since {}", if has_end { "only " } else { "" }, minute(start));

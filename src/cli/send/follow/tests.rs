@@ -74,7 +74,7 @@ impl World {
     pub(super) fn write(&mut self, mut file: &File, bytes: &[u8]) {
         file.write_all(bytes).unwrap();
         self.now += Duration::from_millis(1);
-        file.set_modified(self.now.into()).unwrap();
+        file.set_modified(self.now.try_into().unwrap()).unwrap();
         self.now += Duration::from_millis(1);
     }
 

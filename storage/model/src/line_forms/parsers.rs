@@ -108,7 +108,7 @@ fn child<'j>(json: &'j str, part: &str) -> Option<&'j str> {
     }
     let mut found = None;
     each_member(json, &mut |key, value| {
-        found = Some(value).filter(|_| key == part);
+        found = (key == part).then_some(value);
         found.is_none()
     });
     found

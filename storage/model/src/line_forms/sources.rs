@@ -156,7 +156,7 @@ fn compare(stored: ColumnValue<'_>, value: &str) -> Option<LabelSource> {
         return None;
     }
     // Unlike `==`, the bits tell 0 from -0.
-    let bits = |number: f64| Some(number.to_bits()).filter(|_| number.is_finite());
+    let bits = |number: f64| number.is_finite().then_some(number.to_bits());
     let number = stored.number().filter(|_| is_number).and_then(bits);
     let is_same = number.is_some() && number == value.parse().ok().and_then(bits);
     Some(if is_same { LabelSource::Number } else { LabelSource::Line })

@@ -61,9 +61,7 @@ impl Watched {
     }
 
     fn take_one(counter: &AtomicUsize) -> bool {
-        counter
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
-            .is_ok()
+        counter.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
     }
 }
 

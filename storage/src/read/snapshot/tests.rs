@@ -269,7 +269,7 @@ fn decoded(rows: &[Row], signal: Signal) -> DecodedRequest {
             more_ids: &[],
         };
         let scope = r#"{"name":"x","version":"1.0","attributes":{"code":2.5,"route":["/cart",1]}}"#;
-        let scope = Some(scope).filter(|_| row.severity % 5 == 0);
+        let scope = (row.severity % 5 == 0).then_some(scope);
         if row.span {
             spans.set_scope(scope);
             spans.set_resource(Some(&resource), Some(row.service));
@@ -295,7 +295,7 @@ fn decoded(rows: &[Row], signal: Signal) -> DecodedRequest {
         } else {
             logs.set_scope(scope);
             logs.set_resource(
-                Some(&resource).filter(|_| row.time % 4 > 0).map(String::as_str),
+                (row.time % 4 > 0).then_some(&resource).map(String::as_str),
                 Some(row.service),
             );
             row.attributes.iter().for_each(|(key, value)| logs.attributes().push(key, value));

@@ -3,7 +3,6 @@
 use std::sync::LazyLock;
 
 use futures::executor::block_on;
-use object_store::ObjectStoreExt as _;
 use object_store::memory::InMemory;
 use proptest::prelude::*;
 

@@ -53,7 +53,7 @@ fn span_of(span: &Span, trace: TraceId, process: &str) -> Json {
 }
 
 fn tags_of(span: &Span) -> Json {
-    let text = |text: &str| Some(Value::String(text.to_owned())).filter(|_| !text.is_empty());
+    let text = |text: &str| (!text.is_empty()).then(|| Value::String(text.to_owned()));
     let of_scope = |name: &str| {
         span.common.scope.iter().find(|it| it.0 == name).and_then(|it| text(&it.1.text()))
     };

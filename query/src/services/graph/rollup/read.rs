@@ -174,7 +174,7 @@ fn hashes_without(
             }
         },
     )?;
-    Ok(Some(lists).filter(|_| count <= GRAPH_UNCOUNTED_TRACES_MAX))
+    Ok((count <= GRAPH_UNCOUNTED_TRACES_MAX).then_some(lists))
 }
 
 fn entries_in(list: &Bytes) -> impl Iterator<Item = u64> {

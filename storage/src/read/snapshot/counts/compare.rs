@@ -86,7 +86,7 @@ impl Snapshot {
         let sharing = Sharing::new(comparison, ComparisonCollector::add_remote);
         let question = (RecordSets::NAME, &comparison.selected, &comparison.baseline);
         let is_lookup = comparison.selected.has_test(is_lookup);
-        let question = Some(&question).filter(|_| !is_lookup);
+        let question = (!is_lookup).then_some(&question);
         let rows = (&either, sink.range());
         let target = (&mut sink, Some(&sharing));
         let coverage = self.sweep_reusing(question, rows, columns, cancelled, target)?;

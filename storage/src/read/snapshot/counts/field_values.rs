@@ -112,8 +112,8 @@ impl ValueCounts {
     /// Adds the comparison of other records, without its coverage.
     pub fn add_counts(&mut self, other: &FieldComparison) {
         self.compared.more |= other.more;
-        for side in 0..2 {
-            self.add_records(side, other.records[side]);
+        for (side, records) in other.records.into_iter().enumerate() {
+            self.add_records(side, records);
         }
         for (place, field) in &other.fields {
             field.skip_reason.into_iter().for_each(|why| self.leave_out(place, why));

@@ -172,7 +172,7 @@ fn cells(record: &Record) -> Vec<String> {
         text(observed),
         text(duration),
         json(&common.attributes),
-        text(Some(json(&common.resource)).filter(|_| !common.resource.is_empty())),
+        text((!common.resource.is_empty()).then_some(json(&common.resource))),
         text(events),
         if matches!(record, Record::Log(_)) { "log" } else { "span" }.to_owned(),
         common.service.clone(),

@@ -145,12 +145,12 @@ impl Peers {
 }
 
 fn client(pem: Option<&PeerPem>) -> reqwest::Result<Client> {
-    let mut client = Client::builder().timeout(ANSWER_TIMEOUT).no_proxy();
+    let mut client = crate::http_client_builder().timeout(ANSWER_TIMEOUT).no_proxy();
     if let Some(PeerPem { certificate, key, ca }) = pem {
         client = client.identity(Identity::from_pem(&[certificate, &b"\n"[..], key].concat())?);
-        for certificate in Certificate::from_pem_bundle(ca.as_deref().unwrap_or_default())? {
-            client = client.add_root_certificate(certificate);
-        }
+        let roots = Certificate::from_pem_bundle(ca.as_deref().unwrap_or_default())?;
+        // The method adds to the certificates that the builder has.
+        client = client.tls_certs_only(roots);
     }
     client.build()
 }

@@ -62,10 +62,11 @@ impl Trust {
             return Err("has expired, or is not valid yet: renew it".to_owned());
         }
         let is_root = self.roots.iter().any(|root| root == own)
-            && parsed.tbs_certificate.issuer == parsed.tbs_certificate.subject;
+            && parsed.tbs_certificate().issuer() == parsed.tbs_certificate().subject();
         let chain = if is_root {
             Chain { certificates: vec![parsed.clone()], is_constrained: false }
-        } else if parsed.tbs_certificate.version == Version::V1 || authority(&parsed).is_some() {
+        } else if parsed.tbs_certificate().version() == Version::V1 || authority(&parsed).is_some()
+        {
             self.plain_chain(parsed.clone(), others, now, algorithms).ok_or(UNTRUSTED)?
         } else {
             self.webpki_chain(own, others, now, algorithms)?
@@ -124,7 +125,7 @@ impl Trust {
         while certificates.len() <= CHAIN_MAX {
             let (last, below) = (certificates.last()?, certificates.len() - 1);
             // Only a root can be a CA without saying so.
-            let is_old = |root: &Certificate| root.tbs_certificate.version == Version::V1;
+            let is_old = |root: &Certificate| root.tbs_certificate().version() == Version::V1;
             let signs = |issuer| is_signed_by(last, issuer, algorithms);
             if roots.iter().any(|root| (is_old(root) || may_sign(root, below)) && signs(root)) {
                 return Some(Chain { certificates, is_constrained: false });
@@ -141,27 +142,27 @@ fn parse(der: &CertificateDer<'_>) -> Result<Certificate, String> {
 }
 
 fn is_current(certificate: &Certificate, now: UnixTime) -> bool {
-    let validity = certificate.tbs_certificate.validity;
+    let validity = certificate.tbs_certificate().validity();
     let [from, until] = [validity.not_before, validity.not_after].map(|it| it.to_unix_duration());
     (from.as_secs()..=until.as_secs()).contains(&now.as_secs())
 }
 
 /// The limits of a certificate that is marked as a CA.
 fn authority(certificate: &Certificate) -> Option<BasicConstraints> {
-    let (_, limits) = certificate.tbs_certificate.get::<BasicConstraints>().ok()??;
+    let (_, limits) = certificate.tbs_certificate().get_extension::<BasicConstraints>().ok()??;
     limits.ca.then_some(limits)
 }
 
 /// Whether this is a CA that may have so many other CAs below it.
 fn may_sign(issuer: &Certificate, below: usize) -> bool {
-    let usage = issuer.tbs_certificate.get::<KeyUsage>();
+    let usage = issuer.tbs_certificate().get_extension::<KeyUsage>();
     usage.is_ok_and(|usage| usage.is_none_or(|(_, usage)| usage.key_cert_sign()))
         && authority(issuer)
             .is_some_and(|it| it.path_len_constraint.is_none_or(|max| below <= max.into()))
 }
 
 fn has_constraints(certificate: &Certificate) -> bool {
-    let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();
+    let mut extensions = certificate.tbs_certificate().extensions().into_iter().flatten();
     extensions.any(|it| it.extn_id == rfc5280::ID_CE_NAME_CONSTRAINTS)
 }
 
@@ -173,26 +174,26 @@ fn is_plain(certificate: &Certificate) -> bool {
         rfc5280::ID_CE_EXT_KEY_USAGE,
         rfc5280::ID_CE_SUBJECT_ALT_NAME,
     ];
-    let content = &certificate.tbs_certificate;
-    let is_for_servers = content.get::<ExtendedKeyUsage>().is_ok_and(|usage| {
+    let content = certificate.tbs_certificate();
+    let is_for_servers = content.get_extension::<ExtendedKeyUsage>().is_ok_and(|usage| {
         usage.is_none_or(|(_, usage)| usage.0.contains(&rfc5280::ID_KP_SERVER_AUTH))
     });
     is_for_servers
         && !has_constraints(certificate)
         && content
-            .extensions
-            .iter()
+            .extensions()
+            .into_iter()
             .flatten()
             .all(|it| !it.critical || checked.contains(&it.extn_id))
 }
 
 fn is_signed_by(certificate: &Certificate, issuer: &Certificate, algorithms: Algorithms) -> bool {
-    let content = &certificate.tbs_certificate;
+    let content = certificate.tbs_certificate();
     let mut named = algorithms.to_vec();
-    named.retain(|it| is_algorithm(&content.signature, &it.signature_alg_id()));
-    content.issuer == issuer.tbs_certificate.subject
+    named.retain(|it| is_algorithm(content.signature(), &it.signature_alg_id()));
+    content.issuer() == issuer.tbs_certificate().subject()
         && content.to_der().is_ok_and(|message| {
-            is_signature(issuer, &named, &message, certificate.signature.raw_bytes())
+            is_signature(issuer, &named, &message, certificate.signature().raw_bytes())
         })
 }
 
@@ -203,7 +204,7 @@ fn is_signature(
     message: &[u8],
     signature: &[u8],
 ) -> bool {
-    let key = &signer.tbs_certificate.subject_public_key_info;
+    let key = signer.tbs_certificate().subject_public_key_info();
     algorithms.iter().any(|it| {
         is_algorithm(&key.algorithm, &it.public_key_alg_id())
             && it.verify_signature(key.subject_public_key.raw_bytes(), message, signature).is_ok()
@@ -222,15 +223,19 @@ fn check_revocation(
     lists: &[CertificateList],
     now: UnixTime,
 ) -> Result<(), String> {
-    let content = &certificate.tbs_certificate;
-    let lists = lists.iter().map(|it| &it.tbs_cert_list).filter(|it| it.issuer == content.issuer);
+    let content = certificate.tbs_certificate();
+    let lists =
+        lists.iter().map(|it| &it.tbs_cert_list).filter(|it| &it.issuer == content.issuer());
     let mut revoked = lists.clone().flat_map(|list| list.revoked_certificates.iter().flatten());
-    if revoked.any(|entry| entry.serial_number == content.serial_number) {
+    if revoked.any(|entry| &entry.serial_number == content.serial_number()) {
         return Err("is revoked: give the server a new one".to_owned());
     }
     let mut ends = lists.map(|list| list.next_update);
     if !ends.any(|end| end.is_none_or(|end| end.to_unix_duration().as_secs() >= now.as_secs())) {
-        return Err(format!("has no current revocation list of {}: renew sslcrl", content.issuer));
+        return Err(format!(
+            "has no current revocation list of {}: renew sslcrl",
+            content.issuer()
+        ));
     }
     Ok(())
 }
@@ -239,8 +244,8 @@ fn check_revocation(
 /// the host's kind. webpki applies name constraints only to alternative names of the right kind, so
 /// no other name counts below such a CA.
 fn has_name(certificate: &Certificate, host: &str, is_constrained: bool) -> bool {
-    let content = &certificate.tbs_certificate;
-    let Ok(names) = content.get::<SubjectAltName>() else { return false };
+    let content = certificate.tbs_certificate();
+    let Ok(names) = content.get_extension::<SubjectAltName>() else { return false };
     let address = host.parse().ok().map(|address| match address {
         IpAddr::V4(address) => address.octets().to_vec(),
         IpAddr::V6(address) => address.octets().to_vec(),
@@ -257,8 +262,7 @@ fn has_name(certificate: &Certificate, host: &str, is_constrained: bool) -> bool
         }
         uses_common_name &= !is_of_kind;
     }
-    let mut attributes = content.subject.0.iter().flat_map(|names| names.0.iter());
-    let common_name = attributes.find(|attribute| attribute.oid == rfc4519::CN);
+    let common_name = content.subject().iter().find(|attribute| attribute.oid == rfc4519::CN);
     uses_common_name && common_name.is_some_and(|name| matches(name.value.value(), host))
 }
 
@@ -281,7 +285,8 @@ impl Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let old = parse(certificate).ok().filter(|it| it.tbs_certificate.version == Version::V1);
+        let old =
+            parse(certificate).ok().filter(|it| it.tbs_certificate().version() == Version::V1);
         let scheme = self.algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme);
         match (&refusal, old, scheme) {
             (rustls::Error::InvalidCertificate(_), Some(old), Some((_, algorithms))) => {

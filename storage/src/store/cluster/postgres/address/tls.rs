@@ -119,7 +119,7 @@ impl TlsSettings {
         &self,
         name: Option<&str>,
     ) -> Result<(MakeRustlsConnect, Arc<OnceLock<()>>), String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::tls_provider();
         let was_used = Arc::new(OnceLock::new());
         let verifier = Verifier {
             trust: self.trust(name)?,
