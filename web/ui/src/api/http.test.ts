@@ -1,10 +1,6 @@
-import { setFlagsFromString } from "node:v8";
 import { expect, it } from "vitest";
 import { errorOf, parseJson } from "./http";
 import { jsonText, valueText } from "../text/value";
-
-/** Node.js 20 does not show a reviver the source text without this flag. Browsers do. */
-setFlagsFromString("--harmony-json-parse-with-source");
 
 it("keeps integers of senders that a number cannot hold", () => {
   const long = "9007199254740993";

@@ -193,7 +193,7 @@ function Table<Row extends object>(
               style={{ transform: `translateY(${item.start}px)` }}
             >
               {/* The button inside is the way of the keyboard; the whole row is that of the mouse. */}
-              {/* oxlint-disable-next-line jsx-a11y/click-events-have-key-events, jsx-a11y/interactive-supports-focus */}
+              {/* oxlint-disable-next-line jsx-a11y/click-events-have-key-events */}
               <div
                 role="row"
                 aria-rowindex={item.index + 2}

@@ -80,7 +80,6 @@ export const RowBlock = memo(function RowBlock({
         Array.from(rows, (row, i) => (
           <WaterfallRow
             // Elements are used again, too.
-            // oxlint-disable-next-line react/no-array-index-key
             key={i}
             row={row}
             index={first + i}

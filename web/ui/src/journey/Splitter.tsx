@@ -28,7 +28,6 @@ export function Splitter({ root }: { root: RefObject<HTMLElement | null> }) {
 
   return (
     // A separator that can be moved takes the focus (WAI-ARIA window splitter).
-    // oxlint-disable-next-line jsx-a11y/no-noninteractive-element-interactions, jsx-a11y/no-noninteractive-tabindex
     <div
       role="separator"
       aria-valuenow={50}

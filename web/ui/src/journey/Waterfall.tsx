@@ -33,7 +33,7 @@ export function Waterfall({ selected, ...context }: WaterfallProps) {
     () => model.flags.some((flags) => (flags & FLAG_CRITICAL) !== 0),
     [model],
   );
-  // oxlint-disable-next-line react/exhaustive-deps
+  // oxlint-disable-next-line react/exhaustive-deps, react/use-memo
   const shared = useMemo<RowContext>(() => context, Object.values(context));
   const selectedAt = useMemo(
     () => (selected === null ? -1 : rows.indexOf(selected)),

@@ -58,7 +58,7 @@ export function WaterfallRow({
   const indent = Math.min(depth, INDENT_LEVELS_MAX) * INDENT_PX + 4;
   return (
     // The tree as a whole has the keyboard (aria-activedescendant).
-    // oxlint-disable-next-line jsx-a11y/click-events-have-key-events, jsx-a11y/interactive-supports-focus
+    // oxlint-disable-next-line jsx-a11y/click-events-have-key-events
     <div
       id={`row${row}`}
       role="row"
