@@ -177,7 +177,8 @@ async fn enter(State(guard): State<AuthLayer>, request: Parts) -> Result<Respons
     let (_, token) = parameter("token").unwrap_or_default();
     let (_, page) = parameter("page").unwrap_or_default();
     let base = request.extensions.get::<ExternalUrl>().map_or("", ExternalUrl::path);
-    let location = HeaderValue::from_str(&format!("{base}/{}", page.trim_start_matches('/')))
+    let location = format!("{base}/{}", page.trim_start_matches('/'));
+    let location = HeaderValue::from_bytes(location.as_bytes())
         .map_err(|_| bad_request("the link is damaged: copy it again".to_owned()))?;
 
     let caller = guard.authenticate(request.extensions.get::<Peer>().copied(), &token).await;

@@ -165,7 +165,9 @@ impl Webhook {
     fn destination(&self, name: &str) -> Result<Destination, ConfigError> {
         let key = format!("alerts.webhooks.{name}");
         let header = |(name, value): (&String, &String)| {
-            let pair = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+            // `from_str` would refuse all but ASCII.
+            let value = HeaderValue::from_bytes(value.as_bytes());
+            let pair = HeaderName::try_from(name).ok().zip(value.ok());
             pair.ok_or_else(|| ConfigError(format!("{key}.headers: {name:?} is no valid header")))
         };
         Ok(Destination {

@@ -30,7 +30,7 @@ fn compound_shards_are_shared_purged_checked_and_restored() {
     let (cluster, one) = (Cluster::start(), Server::start());
     // With so little memory, a merge does not build these shards again.
     cluster.configure("[cluster]\ndistributed_rows_min = 1\n[storage]\nmerge_bytes_max = 100000");
-    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    std::fs::write(cluster.path("secret"), "a secret of all nodes, naïve\n").unwrap();
     let node = |role| cluster.node_with(role, &["--peer-token-file", &cluster.path("secret")]);
     let [writer, query] = ["ingest,index,query", "query"].map(node);
     for part in lines(0..606).chunks(60) {

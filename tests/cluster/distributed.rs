@@ -52,7 +52,7 @@ fn filled() -> (Cluster, Server) {
     }
     index.process.signal(Signal::TERM);
     index.process.wait();
-    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    std::fs::write(cluster.path("secret"), "a secret of all nodes, naïve\n").unwrap();
     (cluster, one)
 }
 
@@ -251,7 +251,7 @@ fn queries_with_a_short_timeout_notice_a_frozen_node() {
 fn relations_see_the_journeys_of_the_api_on_several_nodes() {
     let (cluster, shop) = (Cluster::on_files(), Shop::of(1, 16));
     cluster.configure("[cluster]\ndistributed_rows_min = 1");
-    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    std::fs::write(cluster.path("secret"), "a secret of all nodes, naïve\n").unwrap();
     let writer =
         cluster.node_with("ingest,index,query", &["--peer-token-file", &cluster.path("secret")]);
     for part in 0..3 {
@@ -273,7 +273,7 @@ fn relations_see_the_journeys_of_the_api_on_several_nodes() {
 fn the_recipes_of_the_manual_have_their_results_on_several_nodes() {
     let cluster = Cluster::on_files();
     cluster.configure("[cluster]\ndistributed_rows_min = 1");
-    std::fs::write(cluster.path("secret"), "a secret of all nodes\n").unwrap();
+    std::fs::write(cluster.path("secret"), "a secret of all nodes, naïve\n").unwrap();
     let writer =
         cluster.node_with("ingest,index,query", &["--peer-token-file", &cluster.path("secret")]);
     recipes::send(&writer.url());

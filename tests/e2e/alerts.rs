@@ -31,7 +31,7 @@ impl Setup {
         let (url, file) = (&hook.url, folder.path().join("rules.toml"));
         let settings = format!(
             "alert_rules = {file:?}\nalertmanager = {:?}\nexternal_url = 'https://n.example/x/'\n\
-             [alerts.webhooks.plain]\nurl = '{url}/json'\nheaders = {{ x-key = 'k' }}\n\
+             [alerts.webhooks.plain]\nurl = '{url}/json'\nheaders = {{ x-key = 'kö' }}\n\
              [alerts.webhooks.chat]\nurl = '{url}/slack'\nformat = 'slack'\n",
             alertmanager.unwrap_or(url)
         );
@@ -85,8 +85,8 @@ fn each_kind_of_receiver_gets_the_start_and_the_end_with_log_text_as_text() {
     let request = setup.hook.requests("/json", 1).remove(0);
     let alert = &request.body["alerts"][0];
     assert_eq!(
-        (&request.body["status"], &request.headers["x-key"]),
-        (&json!("firing"), &"k".parse().unwrap())
+        (&request.body["status"], request.headers["x-key"].as_bytes()),
+        (&json!("firing"), "kö".as_bytes())
     );
     assert_eq!(
         alert["labels"],

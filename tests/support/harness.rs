@@ -437,7 +437,7 @@ fn name_and_labels(series: &str) -> (&str, BTreeMap<&str, &str>) {
 pub fn try_post(url: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Answer, ureq::Error> {
     let request = headers
         .iter()
-        .fold(agent().post(url), |request, (name, value)| request.header(*name, *value));
+        .fold(agent().post(url), |request, (name, value)| request.header(*name, value.as_bytes()));
     Answer::try_of(request.send(body))
 }
 
@@ -483,7 +483,7 @@ pub fn request_with(method: &str, url: &str, headers: &[(&str, &str)]) -> Answer
     let request = headers
         .iter()
         .fold(ureq::http::Request::builder().method(method).uri(url), |request, (name, value)| {
-            request.header(*name, *value)
+            request.header(*name, value.as_bytes())
         });
     Answer::of(agent().run(request.body(()).unwrap()))
 }

@@ -78,7 +78,9 @@ impl QueryPeers {
         });
         let mut headers = HeaderMap::new();
         if let Some(token) = &settings.token {
-            let mut value = HeaderValue::try_from(format!("Bearer {token}")).map_err(external)?;
+            // The secret may be any text, and `HeaderValue` takes only ASCII from a string.
+            let bearer = format!("Bearer {token}").into_bytes();
+            let mut value = HeaderValue::try_from(bearer).map_err(external)?;
             value.set_sensitive(true);
             headers.insert(header::AUTHORIZATION, value);
         }

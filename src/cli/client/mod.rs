@@ -278,7 +278,8 @@ impl Client {
     ) -> anyhow::Result<ureq::RequestBuilder<B>> {
         let bearer = self.bearer().map(|value| ("authorization", value));
         let headers = headers.iter().chain(&bearer);
-        let request = headers.fold(request, |request, (name, value)| request.header(*name, value));
+        let request =
+            headers.fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let request = request.query_pairs(parameters.iter().map(|(name, value)| (*name, value)));
         Ok(request.config().timeout_global(self.remaining()?).build())
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lru::LruCache;
 use parking_lot::Mutex;
+use reqwest::header::AUTHORIZATION;
 use reqwest::{Certificate, Client, Identity, RequestBuilder};
 
 use crate::catalog::CatalogError;
@@ -131,7 +132,10 @@ impl Peers {
     }
 
     fn with_token(&self, request: RequestBuilder) -> RequestBuilder {
-        self.token.iter().fold(request, RequestBuilder::bearer_auth)
+        let Some(token) = &self.token else { return request };
+        // The secret may be any text, and `bearer_auth` takes only ASCII (http 1.6, CHANGELOG.md).
+        let bearer = format!("Bearer {token}").into_bytes();
+        request.header(AUTHORIZATION, bearer)
     }
 
     /// Asks the writer of a log object for it; none if it has no address or does not answer.
