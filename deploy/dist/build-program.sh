@@ -23,9 +23,6 @@ build_for_linux() {
     # reads only CC, and would otherwise use the headers of this machine's glibc.
     export CC="$venv/zig-cc-$processor" HOST_CC=cc
     sh deploy/dist/zig-cc.sh "$processor-linux-gnu.$glibc" "$CC"
-    # OpenSSL has functions for AVX-512, which it calls only if the CPU has that. Zig turns their
-    # registers off for the whole file.
-    export CFLAGS_x86_64_unknown_linux_gnu=-mevex512
 
     # cargo-zigbuild starts Zig as `python3 -m ziglang`, and reads the version of glibc from the end
     # of the target's name.
