@@ -1,14 +1,15 @@
 // Sends a known number of spans and logs with the exporter that the environment names, and ends.
-const { logs, resources, tracing } = require("@opentelemetry/sdk-node");
-const { SpanKind, SpanStatusCode, context, trace } = require("@opentelemetry/api");
-const { SeverityNumber } = require("@opentelemetry/api-logs");
+const { SeverityNumber, SpanKind, SpanStatusCode, context, trace } = require("@opentelemetry/api");
+const resources = require("@opentelemetry/resources");
+const logs = require("@opentelemetry/sdk-logs");
+const tracing = require("@opentelemetry/sdk-trace");
 
 const kind = { grpc: "grpc", "http/protobuf": "proto", "http/json": "http" }[process.env.OTEL_EXPORTER_OTLP_PROTOCOL];
 const { OTLPTraceExporter } = require(`@opentelemetry/exporter-trace-otlp-${kind}`);
 const { OTLPLogExporter } = require(`@opentelemetry/exporter-logs-otlp-${kind}`);
 
 const resource = resources.resourceFromAttributes({ "service.name": process.env.OTEL_SERVICE_NAME });
-const tracer = new tracing.BasicTracerProvider({ resource, spanProcessors: [new tracing.BatchSpanProcessor(new OTLPTraceExporter())] });
+const tracer = new tracing.TracerProvider({ resource, spanProcessors: [new tracing.BatchSpanProcessor({ exporter: new OTLPTraceExporter() })] });
 const logger = new logs.LoggerProvider({ resource, processors: [new logs.BatchLogRecordProcessor({ exporter: new OTLPLogExporter() })] });
 const attributes = { text: "ä\u0000\u{1f600}", int: -(2 ** 53), double: 0.1, bool: true, list: ["a", "b"], empty: "" };
 

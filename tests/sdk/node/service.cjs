@@ -1,6 +1,6 @@
 // A plain HTTP service; with BACK_URL it asks another one first.
 const http = require("node:http");
-const { logs, SeverityNumber } = require("@opentelemetry/api-logs");
+const { logs, SeverityNumber } = require("@opentelemetry/api");
 
 const name = process.env.OTEL_SERVICE_NAME;
 const logger = logs.getLogger(name);

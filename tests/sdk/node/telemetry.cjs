@@ -1,12 +1,13 @@
 // Loaded before a service (`node --require`): the OpenTelemetry SDK with its OTLP/JSON exporters.
-const { NodeSDK, logs } = require("@opentelemetry/sdk-node");
+const { SimpleLogRecordProcessor } = require("@opentelemetry/sdk-logs");
+const { NodeSDK } = require("@opentelemetry/sdk-node");
 const { HttpInstrumentation } = require("@opentelemetry/instrumentation-http");
 const { OTLPLogExporter } = require("@opentelemetry/exporter-logs-otlp-http");
 const { OTLPTraceExporter } = require("@opentelemetry/exporter-trace-otlp-http");
 
 const sdk = new NodeSDK({
   traceExporter: new OTLPTraceExporter(),
-  logRecordProcessors: [new logs.SimpleLogRecordProcessor({ exporter: new OTLPLogExporter() })],
+  logRecordProcessors: [new SimpleLogRecordProcessor({ exporter: new OTLPLogExporter() })],
   instrumentations: [new HttpInstrumentation()],
 });
 sdk.start();
