@@ -288,6 +288,27 @@ fn commands_use_https_with_the_given_certificate_authority() {
     assert!(String::from_utf8_lossy(&untrusted.stderr).contains("--ca-file"), "{untrusted:?}");
     assert_eq!(untrusted.status.code(), Some(2));
     assert!(!server.process().stderr().contains("other machines can reach this server"));
+
+    // Each mistake in the credentials gets a message with its flag.
+    let damaged = |label: &str| {
+        let path = authority.path(label);
+        fs::write(&path, format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n"))
+            .unwrap();
+        text(&path)
+    };
+    for (flag, wrong, code) in [
+        ("--client-key", text(&authority.path("server.key")), 78),
+        ("--client-key", damaged("PRIVATE KEY"), 78),
+        ("--client-cert", damaged("CERTIFICATE"), 78),
+        ("--token", format!("{}\r", made.trim()), 2),
+        ("--token", format!("{}\u{a0}", made.trim()), 2),
+    ] {
+        let mut arguments = all;
+        arguments[all.iter().position(|it| *it == flag).unwrap() + 1] = &wrong;
+        let refused = server.cli(&arguments);
+        assert!(String::from_utf8_lossy(&refused.stderr).contains(flag), "{refused:?}");
+        assert_eq!(refused.status.code(), Some(code), "{refused:?}");
+    }
 }
 
 #[test]

@@ -276,10 +276,16 @@ impl Client {
         parameters: &[(&'static str, String)],
         headers: &[(&str, String)],
     ) -> anyhow::Result<ureq::RequestBuilder<B>> {
+        let is_foreign = |letter: &char| !letter.is_ascii() || matches!(letter, '\r' | '\n');
+        if let Some(letter) = self.token.iter().flat_map(|token| token.chars()).find(is_foreign) {
+            bail!(
+                "no token has the character {letter:?}: copy it again to --token or NEEDLE_TOKEN"
+            );
+        }
+
         let bearer = self.bearer().map(|value| ("authorization", value));
         let headers = headers.iter().chain(&bearer);
-        let request =
-            headers.fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
+        let request = headers.fold(request, |request, (name, value)| request.header(*name, value));
         let request = request.query_pairs(parameters.iter().map(|(name, value)| (*name, value)));
         Ok(request.config().timeout_global(self.remaining()?).build())
     }
@@ -424,6 +430,18 @@ impl Client {
                 self.url,
                 self.url.replacen("https://", "http://", 1)
             ),
+            // The alerts of a server about the client's certificate (RFC 8446, section 6.2).
+            error
+                if ["alert: CertificateRequired", "alert: UnknownCA"]
+                    .iter()
+                    .any(|alert| error.to_string().contains(alert)) =>
+            {
+                anyhow!(
+                    "{} needs a client certificate from its CA ({error}): give one with \
+                        --client-cert and --client-key",
+                    self.url
+                )
+            }
             error
                 if self.url.starts_with("https://")
                     && error.to_string().contains("certificate") =>

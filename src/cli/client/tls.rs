@@ -1,5 +1,6 @@
 //! Configures TLS for clients: trusted CA certificates and the client's own certificate.
 
+use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use needle_storage::tls_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore};
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
 
@@ -27,10 +29,12 @@ pub(crate) fn tls(arguments: &ServerArguments) -> Result<TlsConfig, ConfigError>
     }
     let roots = if roots.is_empty() { RootCerts::WebPki } else { RootCerts::from(roots) };
     let own = match (&arguments.client_cert, &arguments.client_key) {
-        (Some(certificate), Some(key)) => Some(ClientCert::new_with_certs(
-            &certificates("--client-cert", certificate)?,
-            private_key(key)?,
-        )),
+        (Some(certificate), Some(key)) => {
+            // ureq panics on a pair that rustls refuses (ureq 3.6, src/tls/rustls.rs).
+            identity(certificate, key)?;
+            let chain = certificates("--client-cert", certificate)?;
+            Some(ClientCert::new_with_certs(&chain, private_key(key)?))
+        }
         _ => None,
     };
     let config = TlsConfig::builder().unversioned_rustls_crypto_provider(tls_provider());
@@ -58,14 +62,8 @@ pub(super) fn rustls_config(arguments: &ServerArguments) -> anyhow::Result<Clien
         .with_root_certificates(roots);
     let mut tls = match (&arguments.client_cert, &arguments.client_key) {
         (Some(certificate), Some(key)) => {
-            let der = PrivateKeyDer::from_pem_slice(&read("--client-key", key)?);
-            let der = der.map_err(|error| {
-                ConfigError(format!(
-                    "--client-key {}: {error}: use a private key in PEM",
-                    key.display()
-                ))
-            })?;
-            builder.with_client_auth_cert(ders("--client-cert", certificate)?, der)?
+            let (chain, key) = identity(certificate, key)?;
+            builder.with_client_auth_cert(chain, key)?
         }
         _ => builder.with_no_client_auth(),
     };
@@ -77,6 +75,35 @@ pub(super) fn rustls_config(arguments: &ServerArguments) -> anyhow::Result<Clien
         tls.dangerous().set_certificate_verifier(Arc::new(verifier));
     }
     Ok(tls)
+}
+
+/// Reads the client's certificates and key, and checks that rustls can use them together.
+fn identity(
+    certificate_file: &Path,
+    key_file: &Path,
+) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), ConfigError> {
+    let chain = ders("--client-cert", certificate_file)?;
+    let key = PrivateKeyDer::from_pem_slice(&read("--client-key", key_file)?);
+    let key = key.map_err(|error| unusable_key(key_file, &error))?;
+
+    let Err(error) = CertifiedKey::from_der(chain.clone(), key.clone_key(), &tls_provider()) else {
+        return Ok((chain, key));
+    };
+    let certificate = certificate_file.display();
+    Err(match error {
+        rustls::Error::InconsistentKeys(_) => ConfigError(format!(
+            "--client-key {} is not the key of --client-cert {certificate}",
+            key_file.display()
+        )),
+        rustls::Error::InvalidCertificate(_) => ConfigError(format!(
+            "--client-cert {certificate}: {error}: use a certificate of X.509 version 3"
+        )),
+        _ => unusable_key(key_file, &error),
+    })
+}
+
+fn unusable_key(path: &Path, error: &dyn Display) -> ConfigError {
+    ConfigError(format!("--client-key {}: {error}: use a private key in PEM", path.display()))
 }
 
 fn ders(flag: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
@@ -105,9 +132,7 @@ fn certificates(flag: &str, path: &Path) -> Result<Vec<Certificate<'static>>, Co
 
 fn private_key(path: &Path) -> Result<PrivateKey<'static>, ConfigError> {
     let text = read("--client-key", path)?;
-    PrivateKey::from_pem(&text).map_err(|error| {
-        ConfigError(format!("--client-key {}: {error}: use a private key in PEM", path.display()))
-    })
+    PrivateKey::from_pem(&text).map_err(|error| unusable_key(path, &error))
 }
 
 fn read(flag: &str, path: &Path) -> Result<Vec<u8>, ConfigError> {
