@@ -307,7 +307,10 @@ impl TimeArguments {
         if let (Some(start), Some(end)) = (range.start, range.end)
             && start > end
         {
-            bail!("--until ({end}) is before --since ({start}): swap them");
+            bail!(
+                "--until ({end}) is before --since ({start}): swap them, or name the day, as in \
+                 'today 14:00'"
+            );
         }
         Ok(range)
     }

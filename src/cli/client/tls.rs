@@ -1,6 +1,5 @@
 //! Configures TLS for clients: trusted CA certificates and the client's own certificate.
 
-use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -84,7 +83,7 @@ fn identity(
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), ConfigError> {
     let chain = ders("--client-cert", certificate_file)?;
     let key = PrivateKeyDer::from_pem_slice(&read("--client-key", key_file)?);
-    let key = key.map_err(|error| unusable_key(key_file, &error))?;
+    let key = key.map_err(|_| unusable_key(key_file))?;
 
     let Err(error) = CertifiedKey::from_der(chain.clone(), key.clone_key(), &tls_provider()) else {
         return Ok((chain, key));
@@ -96,14 +95,15 @@ fn identity(
             key_file.display()
         )),
         rustls::Error::InvalidCertificate(_) => ConfigError(format!(
-            "--client-cert {certificate}: {error}: use a certificate of X.509 version 3"
+            "--client-cert {certificate} is damaged, or not of X.509 version 3: issue it again"
         )),
-        _ => unusable_key(key_file, &error),
+        _ => unusable_key(key_file),
     })
 }
 
-fn unusable_key(path: &Path, error: &dyn Display) -> ConfigError {
-    ConfigError(format!("--client-key {}: {error}: use a private key in PEM", path.display()))
+fn unusable_key(path: &Path) -> ConfigError {
+    let path = path.display();
+    ConfigError(format!("--client-key {path} has no usable key: use RSA, ECDSA or Ed25519, in PEM"))
 }
 
 fn ders(flag: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
@@ -132,7 +132,7 @@ fn certificates(flag: &str, path: &Path) -> Result<Vec<Certificate<'static>>, Co
 
 fn private_key(path: &Path) -> Result<PrivateKey<'static>, ConfigError> {
     let text = read("--client-key", path)?;
-    PrivateKey::from_pem(&text).map_err(|error| unusable_key(path, &error))
+    PrivateKey::from_pem(&text).map_err(|_| unusable_key(path))
 }
 
 fn read(flag: &str, path: &Path) -> Result<Vec<u8>, ConfigError> {
