@@ -98,8 +98,8 @@ fn otlp_77_python_with_every_protocol() {
 #[test]
 #[ignore = "needs outside clients"]
 fn otlp_77_node_with_every_protocol() {
-    // Numbers in JavaScript are exact integers up to 2^53.
-    test_all_protocols("node", -(1 << 53), || {
+    // The SDK sends a number below `Number.MIN_SAFE_INTEGER` as a double.
+    test_all_protocols("node", 1 - (1 << 53), || {
         let mut command = Command::new("node");
         command.arg("interop.cjs").current_dir(tools::node());
         command

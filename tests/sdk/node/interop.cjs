@@ -11,7 +11,7 @@ const { OTLPLogExporter } = require(`@opentelemetry/exporter-logs-otlp-${kind}`)
 const resource = resources.resourceFromAttributes({ "service.name": process.env.OTEL_SERVICE_NAME });
 const tracer = new tracing.TracerProvider({ resource, spanProcessors: [new tracing.BatchSpanProcessor({ exporter: new OTLPTraceExporter() })] });
 const logger = new logs.LoggerProvider({ resource, processors: [new logs.BatchLogRecordProcessor({ exporter: new OTLPLogExporter() })] });
-const attributes = { text: "ä\u0000\u{1f600}", int: -(2 ** 53), double: 0.1, bool: true, list: ["a", "b"], empty: "" };
+const attributes = { text: "ä\u0000\u{1f600}", int: Number.MIN_SAFE_INTEGER, double: 0.1, bool: true, list: ["a", "b"], empty: "" };
 
 for (let n = 0; n < Number(process.env.COUNT); n++) {
   const span = tracer.getTracer("interop", "1.2.3").startSpan(`span ${n}`, { kind: SpanKind.CLIENT, attributes: { ...attributes, n } });
