@@ -27,4 +27,7 @@ mod terminal;
 mod tokens;
 mod waiting;
 
+// Cargo would warn of an unused dependency. `Cargo.toml` says why the program has it.
+use unicode_ident as _;
+
 pub use cli::main;
