@@ -77,7 +77,7 @@ jobs:
     strategy:
       matrix:
         include:
-          # This runner has 7 GB of memory, and a link with fat LTO needs as much.
+          # This runner has 7 GB of memory, and a link with fat LTO needs 10 GB on Linux.
           - { architecture: aarch64, runner: macos-15, lto: thin }
           - { architecture: x86_64, runner: macos-15-intel, lto: fat }
     runs-on: ${{ matrix.runner }}
