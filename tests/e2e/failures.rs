@@ -42,7 +42,7 @@ const CASES: [(&str, Sender); 11] = [
         let code = json!({"key": "http.response.status_code", "value": {"intValue": "500"}});
         send_spans(server, &[span(json!({"attributes": [code]}))]);
     }),
-    ("an access line with 5xx in a server span without a status", |server| {
+    ("an access line with 5xx and no level, in a server span without a status", |server| {
         send_spans(server, &[span(json!({}))]);
         send_log(server, with(access_line(502), json!({"trace_id": ID, "span_id": SPAN_ID})));
     }),
