@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::harness::{poll, post, stdout_of};
-use crate::nodes::{Cluster, Node};
+use crate::nodes::{Cluster, Node, SETTINGS};
 use crate::records::lines;
 
 struct ThreeNodes {
@@ -50,6 +50,8 @@ fn what_disappears_from_a_cluster_is_what_the_preview_counted() {
 #[test]
 fn a_planted_text_is_in_no_answer_no_object_and_no_cache_after_its_deletion() {
     let cluster = Cluster::on_files();
+    // The last records must stay in a log object, however long the alerts take to fire.
+    cluster.configure(&SETTINGS.replace("flush_interval_ms = 500", "flush_interval_ms = 3600000"));
     let [first, second] = ["ingest,query", "query"].map(|roles| cluster.node(roles));
     let _index = cluster.node("index");
     planted::plant(&first.url());
