@@ -57,6 +57,13 @@ fn a_late_record_does_not_hide_the_request() {
 
 #[test]
 #[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
+fn bars_get_the_colours_that_arrive_after_the_journey() {
+    let server = Server::start();
+    run_script("late-colors", &[("NEEDLE_URL", &server.url())]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "ui"), ignore = "built without the UI")]
 fn queries_with_steps_are_typed_shown_and_narrowed() {
     let server = Server::start();
     run_script("steps", &[("NEEDLE_URL", &server.url())]);

@@ -250,12 +250,15 @@ function useNodeSource({ id, params }: JourneyAddress, { head, model }: LoadedJo
   );
 }
 
-/** One stage per journey; it follows the data and the theme. */
+/** One stage per journey; it follows the data, the colours of services and the theme. */
 function useStage(model: JourneyModel): Stage {
   const stage = useRef<Stage | null>(null);
   stage.current ??= new Stage();
   const current = stage.current;
-  current.slotOf = useContext(ServiceColors);
+  const slotOf = useContext(ServiceColors);
+  current.slotOf = slotOf;
+  // The list of services can arrive after the bars are painted.
+  useEffect(() => current.recolor(), [current, slotOf]);
   useLayoutEffect(() => current.view.setBounds(model.from, model.until), [current, model]);
   useEffect(() => onThemeChange(() => current.recolor()), [current]);
   return current;
