@@ -17,6 +17,9 @@ pub(super) fn finding(source: &SettingsSource, settings: &Settings) -> Option<Ch
         None if service.has_failed => {
             result(CheckStatus::Broken, "it has failed", "read `journalctl -u needle`")
         }
-        None => result(CheckStatus::Skipped, "it is stopped", "run `systemctl start needle`"),
+        None => {
+            let fix = "run `systemctl start needle`, unless you start the server in another way";
+            result(CheckStatus::Skipped, "systemd does not run it", fix)
+        }
     })
 }
