@@ -64,8 +64,11 @@ def licenses() -> Tree:
 
 
 def manual() -> Tree:
-    """Read the README, the changelog and the manual. A link to any other file becomes text."""
-    suffixes = (".md", ".png", ".sql", ".svg")
+    """Read the README, the changelog and the manual with its sample logs.
+
+    A link to any other file becomes text.
+    """
+    suffixes = (".log", ".md", ".png", ".sql", ".svg")
     pages = [path for path in REPOSITORY.glob("docs/**/*") if path.suffix in suffixes]
     paths = {"README.md", "CHANGELOG.md", *(str(page.relative_to(REPOSITORY)) for page in pages)}
     return {path: _page(path, paths) if path.endswith(".md") else source(path) for path in paths}

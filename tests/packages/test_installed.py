@@ -14,7 +14,8 @@ from commands import Argument, attempt, package, require, run
 from overlay import DEB, overlay
 from server import JOURNEY_TEXTS, REQUEST_ID, Server, serving
 
-PACKAGES = ["tarball", "wheel", pytest.param("deb", marks=pytest.mark.linux)]
+PACKAGES_WITH_MANUAL = ["tarball", pytest.param("deb", marks=pytest.mark.linux)]
+PACKAGES = [*PACKAGES_WITH_MANUAL, "wheel"]
 FREE_PORTS = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
 
 
@@ -92,6 +93,12 @@ def test_manual_pages_open(installed: Installation) -> None:
     for page in ("needle", "needle-serve", "needle-trace"):
         # mandoc keeps its markup in a pipe (its man(1)): a backspace overstrikes a bold letter.
         assert "SYNOPSIS" in re.sub(".\b", "", run(*man, page))
+
+
+@pytest.mark.parametrize("installed", PACKAGES_WITH_MANUAL, indirect=True)
+def test_the_sample_logs_of_the_readme_give_their_cause(installed: Installation) -> None:
+    logs = installed.prefix / "share/doc/needle/docs/samples/logs"
+    assert "connection pool exhausted" in attempt(*installed.needle, "why", "--file", logs).stdout
 
 
 def test_bash_loads_the_completions(installed: Installation) -> None:
