@@ -428,8 +428,25 @@ fn a_tail_prints_each_line_of_a_pipe_and_ends_with_it() {
 }
 
 /// Starts `needle open`, and returns it with the link that it prints.
+/// Returns the command with the default action for SIGHUP. Under `nohup make test` it would inherit
+/// that the signal is ignored, and a shell cannot undo that (`trap` in POSIX).
+fn with_default_sighup(command: &Command) -> Command {
+    let mut wrapper = Command::new("perl");
+    wrapper.args(["-e", "$SIG{HUP} = 'DEFAULT'; exec @ARGV"]);
+    wrapper.arg(command.get_program()).args(command.get_args());
+    wrapper.current_dir(command.get_current_dir().unwrap());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => wrapper.env(name, value),
+            None => wrapper.env_remove(name),
+        };
+    }
+    wrapper
+}
+
 fn open(machine: &Machine, file: &str) -> (Process, String) {
-    let open = Process::spawn(&mut machine.command(&["open", "--file", file]));
+    let command = machine.command(&["open", "--file", file]);
+    let open = Process::spawn(&mut with_default_sighup(&command));
     let link = poll("the link", || open.stdout().strip_suffix('\n').map(str::to_owned));
     (open, link)
 }
