@@ -111,7 +111,7 @@ fn otlp_19_damaged_compression_is_rejected_and_nothing_is_stored() {
     for (endpoint, encoding) in
         ENDPOINTS.iter().flat_map(|endpoint| ["gzip", "zstd"].map(|encoding| (*endpoint, encoding)))
     {
-        let whole = compressed(encoding, &body(endpoint, "damaged"));
+        let whole = with_checksum(encoding, &body(endpoint, "damaged"));
         let mut flipped = whole.clone();
         let middle = flipped.len() / 2;
         flipped[middle] ^= 0x55;
@@ -138,6 +138,17 @@ fn otlp_19_damaged_compression_is_rejected_and_nothing_is_stored() {
     let answer =
         call(&server, Signal::Logs.method(), &[], frame(true, &body(Endpoint::Grpc, "damaged")));
     assert_eq!(answer.headers["grpc-status"], "3");
+}
+
+/// Compresses a body so that a changed byte shows. gzip always has a checksum (RFC 1952, 2.3). That
+/// of zstd is optional (RFC 8878, 3.1.1). Without it, a changed byte can give another valid body.
+fn with_checksum(encoding: &str, body: &[u8]) -> Vec<u8> {
+    if encoding != "zstd" {
+        return compressed(encoding, body);
+    }
+    let mut compressor = zstd::bulk::Compressor::new(3).unwrap();
+    compressor.include_checksum(true).unwrap();
+    compressor.compress(body).unwrap()
 }
 
 fn body(endpoint: Endpoint, text: &str) -> Vec<u8> {
