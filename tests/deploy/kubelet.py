@@ -78,6 +78,7 @@ class Kubelet:
         hardware = f"02:00:{socket.inet_aton(ip).hex(':')}"
         network = [f"--network={NETWORK}", f"--ip={ip}", f"--mac-address={hardware}"]
         run("podman", "kube", "play", *network, "-", stdin=json.dumps(pod))
+        podman.keep_gateway_address(NETWORK)
 
     def stop(self, name: str, code: int = 0) -> None:
         """Delete a pod, and expect this exit code after SIGTERM."""

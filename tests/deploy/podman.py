@@ -74,6 +74,18 @@ def remove_all() -> None:
         run("podman", kind, "prune", "--force")
 
 
+def keep_gateway_address(network: str) -> None:
+    """Keep the present hardware address of a network's bridge when containers come and go.
+
+    Linux gives a bridge the lowest address of its ports, unless one was set. After a change, a
+    container cannot reach the host until its ARP entry expires. Debian 12's netavark sets none
+    (containers/netavark, pull request 833).
+    """
+    bridge = run("podman", "network", "inspect", "--format={{.NetworkInterface}}", network).strip()
+    address = Path("/sys/class/net", bridge, "address").read_text().strip()
+    run("ip", "link", "set", "dev", bridge, "address", address)
+
+
 def inspect(container: str, field: str) -> str:
     """Return one field of a container, such as `.State.ExitCode`."""
     return run("podman", "container", "inspect", f"--format={{{{{field}}}}}", container).strip()
