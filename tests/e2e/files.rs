@@ -427,7 +427,6 @@ fn a_tail_prints_each_line_of_a_pipe_and_ends_with_it() {
     assert_eq!(output.status.code(), Some(1), "{output:?}");
 }
 
-/// Starts `needle open`, and returns it with the link that it prints.
 /// Returns the command with the default action for SIGHUP. Under `nohup make test` it would inherit
 /// that the signal is ignored, and a shell cannot undo that (`trap` in POSIX).
 fn with_default_sighup(command: &Command) -> Command {
@@ -444,6 +443,7 @@ fn with_default_sighup(command: &Command) -> Command {
     wrapper
 }
 
+/// Starts `needle open`, and returns it with the link that it prints.
 fn open(machine: &Machine, file: &str) -> (Process, String) {
     let command = machine.command(&["open", "--file", file]);
     let open = Process::spawn(&mut with_default_sighup(&command));
