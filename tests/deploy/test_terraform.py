@@ -137,7 +137,7 @@ def test_the_policy_has_exactly_the_rights_that_a_cluster_uses(
     for name in ("needle-index-0", "needle-index-1"):
         kubelet.stop(name)
         kubelet.start(name)
-        machine.poll_url(kubelet.probe_url(name, "readinessProbe"))
+        machine.poll_url(kubelet.probe_url(name, "readinessProbe"), kubelet.ca)
     machine.poll("a finished upload", merge_sends, "POST uploadId")
     machine.poll("a deletion", lambda: {"DELETE", "POST delete"} & recorder.allowed)
     installation.assert_has_journey()
