@@ -12,7 +12,7 @@ SCENARIOS = {
     "folder": "setup open state read clients merge state change update",
     "backup": "setup restore open state change",
     "cluster": "setup open state read merge state change",
-    "fresh": "setup fill open state merge state read change written program",
+    "fresh": "setup fill open state merge state read change written program files",
 }
 SECTIONS = set(" ".join(SCENARIOS.values()).split())
 OPTIONS = {

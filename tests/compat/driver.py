@@ -198,8 +198,8 @@ def form_of(arguments: list[str]) -> str:
     """Returns the form of the output that scripts can rely on, if the flags choose one."""
     if "-o" in arguments:
         name = arguments[arguments.index("-o") + 1]
-        forms = {"json": "jsonl", "otlp": "jsonl", "raw": "lines", "line": "lines", "human": ""}
-        return forms.get(name, name)
+        forms = {"json": "jsonl", "otlp": "jsonl", "raw": "lines", "line": "lines"}
+        return "" if name in ("human", "html") else forms.get(name, name)
     if "--json" in arguments:
         return "jsonl"
     return "lines" if {"-c", "-l"} & set(arguments) else ""
