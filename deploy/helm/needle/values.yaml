@@ -3,7 +3,7 @@
 image:
   # Required. No image is published: build deploy/Dockerfile, and push it to your registry.
   repository: ""
-  # By default the appVersion of the chart. A digest may follow: 0.3.0@sha256:...
+  # By default the appVersion of the chart. A digest may follow: 0.4.0@sha256:...
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
