@@ -142,14 +142,14 @@ fn wrong_settings_end_the_start() {
 }
 
 #[test]
-fn a_command_warns_of_an_unknown_parameter_of_the_store_and_goes_on() {
+fn a_command_refuses_an_unknown_parameter_of_the_store() {
     let cluster = Cluster::on_files();
     let _node = cluster.node("ingest");
     let store = cluster.environment().into_iter().find(|(name, _)| *name == "NEEDLE_STORE");
     let store = format!("{}?acl=hush", store.unwrap().1);
     let checked = cluster.run(&["check", "--store", &store]);
     let stderr = String::from_utf8_lossy(&checked.stderr);
-    assert!(checked.status.success(), "{checked:?}");
-    assert_eq!(stderr.matches("\"acl\" of the object store is ignored").count(), 1, "{stderr}");
+    assert_eq!(checked.status.code(), Some(78), "{checked:?}");
+    assert!(stderr.contains("\"acl\" of the object store is not supported"), "{stderr}");
     assert!(!stderr.contains("hush"), "{stderr}");
 }

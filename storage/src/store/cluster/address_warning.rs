@@ -1,4 +1,4 @@
-//! Logs warnings about the addresses of the catalog and the object store.
+//! Logs warnings about the address of the catalog.
 
 use std::collections::BTreeSet;
 

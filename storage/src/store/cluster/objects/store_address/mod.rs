@@ -20,7 +20,6 @@ use url::Url;
 
 use crate::disk::LocalDisk;
 use crate::local_object_store::DurableLocalStore;
-use crate::store::cluster::address_warning::warn_once;
 use variables::{Variables, client_options, endpoint};
 
 const FORMS: &str = "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or \
@@ -28,9 +27,7 @@ const FORMS: &str = "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/
 
 /// Opens a client without sending a request.
 pub(crate) fn client(address: &str) -> Result<Arc<dyn ObjectStore>, String> {
-    let address = StoreAddress::parse(address)?;
-    address.warnings.iter().cloned().for_each(warn_once);
-    address.client(&Variables::of_process())
+    StoreAddress::parse(address)?.client(&Variables::of_process())
 }
 
 /// Returns the source of the keys for another service of AWS. It finds them as for a bucket.
@@ -51,8 +48,6 @@ struct StoreAddress {
     region: Option<String>,
     profile: Option<String>,
     env_prefix: Option<String>,
-    /// One for each parameter that has no effect.
-    warnings: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,23 +73,20 @@ impl StoreAddress {
                 .to_owned());
         }
         let (mut endpoint_url, mut region, mut profile, mut env_prefix) = (None, None, None, None);
-        let mut warnings = Vec::new();
         for (name, value) in url.query_pairs() {
             let parameter = match (name.as_ref(), kind) {
                 ("endpoint", _) if kind != StoreKind::Folder => &mut endpoint_url,
                 ("env_prefix", _) if kind != StoreKind::Folder => &mut env_prefix,
                 ("region", StoreKind::S3) => &mut region,
                 ("profile", StoreKind::S3) => &mut profile,
-                _ => {
-                    warnings.push(ignored_parameter(&name, kind));
-                    continue;
-                }
+                // Without a mistyped `endpoint` or `profile`, records would go to another place.
+                _ => return Err(unknown_parameter(&name, kind)),
             };
             *parameter = Some(value.into_owned());
         }
         url.set_query(None);
         let endpoint = endpoint_url.as_deref().map(endpoint).transpose()?;
-        Ok(StoreAddress { url, kind, prefix, endpoint, region, profile, env_prefix, warnings })
+        Ok(StoreAddress { url, kind, prefix, endpoint, region, profile, env_prefix })
     }
 
     fn client(&self, variables: &Variables) -> Result<Arc<dyn ObjectStore>, String> {
@@ -132,14 +124,14 @@ impl StoreAddress {
     }
 }
 
-/// The warning about a parameter without effect. It leaves out the value, which may be a secret.
-fn ignored_parameter(name: &str, kind: StoreKind) -> String {
+/// The error for an unknown parameter. It leaves out the value, which may be a secret.
+fn unknown_parameter(name: &str, kind: StoreKind) -> String {
     let advice = match kind {
         StoreKind::Folder => "file:// has no parameters, so write a ? of the path as %3F",
         StoreKind::S3 => "use endpoint, region, profile or env_prefix",
         StoreKind::Google | StoreKind::Azure => "use endpoint or env_prefix",
     };
-    format!("the parameter {name:?} of the object store is ignored: {advice}")
+    format!("the parameter {name:?} of the object store is not supported: {advice}")
 }
 
 /// The kind of a store that keeps its objects, and the prefix in it.

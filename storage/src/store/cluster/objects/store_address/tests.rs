@@ -144,15 +144,14 @@ fn what_cannot_work_is_refused_by_name_and_without_its_secret() {
 }
 
 #[test]
-fn an_unknown_parameter_gets_a_warning_without_its_value() {
-    for (address, name, place) in [
-        ("s3://b/p?secret_key=hush&region=r", "secret_key", "s3://b/p"),
-        ("az://c?profile=hush", "profile", "az://c"),
-        ("file:///a?endpoint=hush", "endpoint", "file:///a"),
+fn an_unknown_parameter_is_refused_without_its_value() {
+    for (address, name) in [
+        ("s3://b/p?secret_key=hush&region=r", "secret_key"),
+        ("s3://b/p?endpont=http://hush", "endpont"),
+        ("az://c?profile=hush", "profile"),
+        ("file:///a?endpoint=hush", "endpoint"),
     ] {
-        let parsed = StoreAddress::parse(address).expect(address);
-        let [warning] = parsed.warnings.as_slice() else { panic!("{parsed:?}") };
-        assert!(warning.contains(name) && !warning.contains("hush"), "{warning}");
-        assert_eq!(parsed.url.as_str(), place);
+        let error = StoreAddress::parse(address).expect_err(address);
+        assert!(error.contains(name) && !error.contains("hush"), "{error}");
     }
 }
