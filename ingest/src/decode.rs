@@ -11,7 +11,6 @@ use crate::line_formats::LineFormatCache;
 use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
-use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::settings::IngestSettings;
 use crate::validate::Rejections;
@@ -54,7 +53,6 @@ pub(crate) struct DecodeResult {
     /// The last record of each source.
     pub(crate) open_rows: Vec<OpenRow>,
     pub(crate) table_rows: TableRows,
-    pub(crate) derived_texts: DerivedTexts,
     /// The records of earlier requests that it continues, by the place of the next line.
     pub(crate) continued: Vec<(usize, EarlierPart)>,
     /// The decisions about its lines, if it was read by a plan.

@@ -241,7 +241,6 @@ impl Previewer {
             lines::message_of_body,
             &mut outcome.decoded,
             &outcome.table_rows,
-            &outcome.derived_texts,
         );
         let rejected = outcome.rejections.first.into_iter();
         Ok(Preview {

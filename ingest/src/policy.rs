@@ -1,21 +1,14 @@
 //! Decides what is stored of decoded records: drop rules come first, then redaction.
 
-use std::collections::HashSet;
-
 use arrow::array::BooleanArray;
 use arrow::compute::filter_record_batch;
 use needle_storage::DecodedRequest;
 use needle_storage::model::message::LineReader;
-use needle_storage::model::{
-    Record, RecordsView, Tenant, column, is_text_attribute, record_batches,
-};
+use needle_storage::model::{RecordsView, Tenant};
 use needle_storage::predicate::RecordFilter;
 
 use crate::ids::IdFinder;
 use crate::redaction::{Redaction, RedactionCounts, TableRows, redact};
-
-/// The texts of exceptions that ingest has copied out of a map, a body or another attribute.
-pub(crate) type DerivedTexts = HashSet<String, ahash::RandomState>;
 
 /// What is not stored. By default, everything is.
 #[derive(Clone, Debug, Default)]
@@ -54,10 +47,8 @@ impl StoragePolicy {
         message_of: LineReader,
         decoded: &mut DecodedRequest,
         table_rows: &TableRows,
-        derived: &DerivedTexts,
     ) -> PolicyOutcome {
-        let dropped =
-            self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded, derived)).collect();
+        let dropped = self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded)).collect();
         let redacted = self
             .redaction
             .is_on()
@@ -85,16 +76,13 @@ impl DropRule {
     }
 
     /// Removes the matching records, and returns their number.
-    fn apply(
-        &self,
-        tenant: &Tenant,
-        decoded: &mut DecodedRequest,
-        derived: &DerivedTexts,
-    ) -> usize {
+    fn apply(&self, tenant: &Tenant, decoded: &mut DecodedRequest) -> usize {
         if self.tenant.as_ref().is_some_and(|own| own != tenant) {
             return 0;
         }
-        let matching = self.matching_rows(decoded, derived);
+        let view = RecordsView::new(decoded.signal, &decoded.records);
+        let all = Vec::from_iter(0..view.len() as u32);
+        let matching = self.filter.predicate().select_outside_keys(&view, &all);
         if !matching.is_empty() {
             let mut is_kept = vec![true; decoded.records.num_rows()];
             matching.iter().for_each(|row| is_kept[*row as usize] = false);
@@ -102,39 +90,5 @@ impl DropRule {
             decoded.records = kept.expect("the filter has the length of the batch");
         }
         matching.len()
-    }
-
-    /// Selects the records to drop. A word must stand in a text as it was sent, so that a rule
-    /// does not begin to drop records when searches learn to find more.
-    fn matching_rows(&self, decoded: &DecodedRequest, derived: &DerivedTexts) -> Vec<u32> {
-        // Without this column, a search decodes no text.
-        let mut records = decoded.records.clone();
-        if let Ok(at) = records.schema_ref().index_of(column::MESSAGE_PLACE) {
-            records.remove_column(at);
-        }
-        let view = RecordsView::new(decoded.signal, &records);
-        let predicate = self.filter.predicate();
-        let mut matching =
-            predicate.select_outside_keys(&view, &Vec::from_iter(0..view.len() as u32));
-        if derived.is_empty() || !predicate.has_bare_words() {
-            return matching;
-        }
-
-        // The records must also match without their derived texts.
-        let mut reader = view.reader();
-        let mut sent = Vec::from_iter(matching.iter().map(|row| reader.record(*row as usize)));
-        for record in &mut sent {
-            if let Record::Log(log) = record {
-                let attributes = &mut log.common.attributes;
-                attributes
-                    .retain(|(key, it)| !is_text_attribute(key) || !derived.contains(&it.text()));
-            }
-        }
-        if let Some((signal, batch)) = record_batches(&sent).pop() {
-            let all = Vec::from_iter(0..sent.len() as u32);
-            let confirmed = predicate.select_outside_keys(&RecordsView::new(signal, &batch), &all);
-            matching = confirmed.into_iter().map(|at| matching[at as usize]).collect();
-        }
-        matching
     }
 }

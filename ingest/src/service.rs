@@ -465,7 +465,6 @@ impl IngestInner {
             warnings,
             open_rows,
             table_rows,
-            derived_texts,
             continued,
             ..
         } = self.decoder.decode(&request)?;
@@ -473,14 +472,8 @@ impl IngestInner {
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
         let policy = &settings.policy;
-        let outcome = policy.apply(
-            &request.tenant,
-            ids,
-            message_of_body,
-            &mut decoded,
-            &table_rows,
-            &derived_texts,
-        );
+        let outcome =
+            policy.apply(&request.tenant, ids, message_of_body, &mut decoded, &table_rows);
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),

@@ -268,14 +268,22 @@ fn the_members_of_an_object_do_not_copy_a_long_key() {
 }
 
 #[test]
-fn a_word_of_a_drop_rule_matches_only_the_texts_as_they_were_sent() {
-    let (_folder, server) =
-        configured(r#"drop = [{ name = "words", query = "KeyError OR body:Zürich" }]"#);
-    send(&server, "a", 0, &json!(LINES[1]), &Value::Null);
-    send(&server, "a", 0, &json!(LINES[2]), &Value::Null);
-    send(&server, "a", 17, &json!("failed"), &json!({"exception": {"type": "KeyError"}}));
-    send(&server, "dropped", 17, &json!("KeyError"), &json!({"exception": {"type": "KeyError"}}));
-    assert_eq!(table(&server, "KeyError OR Zürich | count() by service"), json!([["a", 3]]));
+fn a_word_of_a_drop_rule_matches_the_texts_that_a_search_finds() {
+    let (_folder, server) = configured(
+        r#"drop = [
+            { name = "with", query = "service:with (KeyError OR body:Zürich)" },
+            { name = "without", query = "service:without NOT (KeyError OR body:Zürich)" },
+        ]"#,
+    );
+    for service in ["with", "without"] {
+        let exception = json!({"exception": {"type": "KeyError"}});
+        send(&server, service, 0, &json!(LINES[0]), &Value::Null);
+        send(&server, service, 0, &json!(LINES[1]), &Value::Null);
+        send(&server, service, 0, &json!(LINES[2]), &Value::Null);
+        send(&server, service, 17, &json!("failed"), &exception);
+    }
+    assert_eq!(table(&server, "KeyError OR Zürich | count() by service"), json!([["without", 3]]));
+    assert_eq!(table(&server, "-KeyError -Zürich | count() by service"), json!([["with", 1]]));
 }
 
 #[test]

@@ -11,7 +11,6 @@ use needle_storage::model::message::{WHOLE_BODY, place_of};
 use needle_storage::model::{
     Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds,
     STACK_TRACE_KEY, Severity, Signal, SpanId, TraceId, UnixNanos, Value, ValueKind,
-    is_text_attribute,
 };
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
@@ -28,7 +27,6 @@ use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
 use crate::open_records::{EarlierPart, OpenRow, Stage, whole_text};
-use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
@@ -182,7 +180,6 @@ pub(crate) struct LogAppender<'d> {
     places: Vec<u32>,
     pub(super) open_rows: Vec<OpenRow>,
     pub(super) table_rows: TableRows,
-    derived_texts: DerivedTexts,
     /// Records that got the arrival time because they have no time.
     pub(super) without_time: usize,
     pub(crate) identity: RequestIdentity,
@@ -210,7 +207,6 @@ impl<'d> LogAppender<'d> {
             places: Vec::new(),
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
-            derived_texts: DerivedTexts::default(),
             without_time: 0,
             identity: RequestIdentity::default(),
         }
@@ -371,9 +367,6 @@ impl<'d> LogAppender<'d> {
         let new = Vec::from_iter(fields.iter().filter(|it| keys.binary_search(&&*it.key).is_err()));
         for field in new {
             field.push(attributes);
-            if is_text_attribute(&field.key) {
-                self.derived_texts.insert(field.value.to_text().into_owned());
-            }
         }
     }
 
@@ -483,7 +476,6 @@ impl<'d> LogAppender<'d> {
             lines,
             open_rows: self.open_rows,
             table_rows: self.table_rows,
-            derived_texts: self.derived_texts,
             continued: Vec::new(),
             boundaries: Vec::new(),
         }

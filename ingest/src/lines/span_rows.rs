@@ -8,7 +8,6 @@ use needle_storage::{DecodedRequest, RawRequest, Retention};
 use super::rows::{Resource, non_empty};
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, KnownKeys};
-use crate::policy::DerivedTexts;
 use crate::redaction::TableRows;
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
@@ -112,7 +111,6 @@ impl<'d> SpanAppender<'d> {
             lines: Vec::new(),
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
-            derived_texts: DerivedTexts::default(),
             continued: Vec::new(),
             boundaries: Vec::new(),
         }
