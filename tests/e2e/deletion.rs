@@ -139,6 +139,20 @@ fn a_longer_value_of_another_record_keeps_no_deleted_text_in_an_alert() {
 }
 
 #[test]
+fn a_computed_label_is_erased_however_many_newer_records_are_deleted() {
+    let server = Server::start();
+    server.send_lines(&[json!({"time": now(), "msg": "login", "user": "u-4711"})]);
+    let query = "login | set k = concat(body, user) | count() by k";
+    let rule = json!({"name": "computed", "query": query, "every": "1h", "window": "1h"});
+    ureq::put(format!("{}/api/v1/alerts/rules/computed", server.url())).send_json(rule).unwrap();
+    let alerts = || server.get("/api/v1/alerts", &[]).expect(200)["alerts"].to_string();
+    poll("the alert", || alerts().contains("loginu-4711").then_some(()));
+    server.send_lines(&vec![json!({"time": now(), "msg": "logout"}); 12_000]);
+    assert_eq!(delete(&server, &[("q", "login OR logout")]).expect(200)["deleted"], 12_001);
+    assert!(!alerts().contains("u-4711"), "{}", alerts());
+}
+
+#[test]
 fn an_empty_or_partly_understood_condition_is_refused() {
     let server = Server::start();
     logins(&server);

@@ -3,13 +3,13 @@
 //! A quote is a label or a word. It is *gone* if a deleted record has it and no other record does.
 //! `u-47110` in another record does not keep `u-4711`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use needle_storage::model::{Attributes, Record, RecordId, Tenant, UnixNanos};
 use needle_storage::predicate::{Predicate, TextTest};
-use needle_storage::{MetadataStore, Search, Snapshot};
+use needle_storage::{MetadataStore, ReadError, Search, Snapshot};
 use regex::Regex;
 
 use crate::alerts::{AlertStore, whole_quotes};
@@ -23,8 +23,8 @@ const OTHERS_SEARCH_MAX: Duration = Duration::from_secs(20);
 const PATTERN_BYTES_MAX: usize = 8 << 10;
 /// The records that are examined before the search goes on with fewer quotes.
 const RECORDS_AT_ONCE: usize = 100;
-/// The deleted records whose values are looked for within computed labels.
-const PARTS_RECORDS_MAX: usize = 1_000;
+/// The deleted records whose values are read at once.
+const PARTS_PAGE_RECORDS: usize = 10_000;
 /// A shorter value is within other texts by chance.
 const PART_BYTES_MIN: usize = 4;
 
@@ -82,7 +82,8 @@ impl QuoteEraser {
         let mut gone =
             not_in_others(occurring(snapshot, search, &quotes, Place::Anywhere, &|| false));
         // A rule may have computed a label from several values.
-        let parts = not_in_others(values_within(&self.deletion, &quotes));
+        let parts =
+            not_in_others(values_within(&self.deletion, &quotes).map_err(|it| failed(&it))?);
         quotes.retain(|quote| parts.iter().any(|part| quote.to_lowercase().contains(part)));
         gone.extend(not_in_others(&quotes - &gone));
         self.gone.extend(gone);
@@ -102,17 +103,31 @@ impl QuoteEraser {
     }
 }
 
-/// The values of the newest deleted records that are a part of some quote, in lower case.
-fn values_within(deletion: &FoundDeletion, quotes: &BTreeSet<String>) -> BTreeSet<String> {
+/// The values of the deleted records that are a part of some quote, in lower case.
+fn values_within(
+    deletion: &FoundDeletion,
+    quotes: &BTreeSet<String>,
+) -> Result<BTreeSet<String>, ReadError> {
     let all = Vec::from_iter(quotes.iter().map(|quote| quote.to_lowercase())).join("\n");
+    // Most values fail this test at their first bytes, which saves a search of all quotes.
+    let pieces = HashSet::<&[u8]>::from_iter(all.as_bytes().windows(PART_BYTES_MIN));
+    let is_within = |value: &String| {
+        value.len() >= PART_BYTES_MIN
+            && value.as_bytes().windows(PART_BYTES_MIN).all(|piece| pieces.contains(piece))
+            && all.contains(value)
+    };
+
     let predicate = deletion.search.predicate.clone();
-    let search = Search { predicate, limit: PARTS_RECORDS_MAX, ..deletion.search };
-    let found = (!all.is_empty()).then(|| deletion.snapshot.search(&search, &|| false));
-    let records = found.and_then(Result::ok).map(|page| page.records).unwrap_or_default();
-    let values = records.iter().flat_map(texts).map(|value| value.to_lowercase());
-    let mut values = BTreeSet::from_iter(values.filter(|value| value.len() >= PART_BYTES_MIN));
-    values.retain(|value| all.contains(value));
-    values
+    let mut search = Search { predicate, limit: PARTS_PAGE_RECORDS, ..deletion.search };
+    let mut values = BTreeSet::new();
+    while !pieces.is_empty() {
+        let page = deletion.snapshot.search(&search, &|| false)?;
+        let of_page = page.records.iter().flat_map(texts).map(|value| value.to_lowercase());
+        values.extend(of_page.filter(is_within));
+        let Some(last) = page.records.last().filter(|_| page.more) else { break };
+        search.after = Some((last.common().time, last.common().record_id));
+    }
+    Ok(values)
 }
 
 /// How a record has a quote.
