@@ -32,8 +32,8 @@ pub struct StoreSettings {
     /// longer one is replayed in the background, and answers say that they are partial until then.
     #[serde(alias = "replay_at_open_bytes_max")]
     pub blocking_replay_bytes_max: u64,
-    /// Size in bytes of a preallocated file that is deleted when the disk is full. Otherwise a full
-    /// disk would prevent retention from freeing space.
+    /// Bytes that a preallocated file keeps for the catalog, so that deletions and the retention
+    /// work on a full disk. The file also keeps room for a copy of the largest shard. 0: no file.
     #[serde(alias = "reserve_bytes")]
     pub disk_reserve_bytes: u64,
     /// The maximum size of all files in the data folder, in bytes; the oldest shards are deleted to

@@ -177,11 +177,12 @@ impl Program {
         Some(1024 * line.trim_end_matches("kB").trim().parse::<u64>().unwrap())
     }
 
-    /// The disk space of the data: without preallocated log files, and in total.
+    /// The disk space of the data: without preallocated files, and in total.
     pub(crate) fn disk_bytes(&self) -> (u64, u64) {
         let data = self.folder.path().join(DATA);
         let all = allocated_bytes(&data);
-        (all - allocated_bytes(&data.join("_needle/wal")), all)
+        let reserve = data.join("_needle/reserve").metadata().map_or(0, |file| file.len());
+        ((all - allocated_bytes(&data.join("_needle/wal"))).saturating_sub(reserve), all)
     }
 
     /// The output of `needle shard` for the largest shard, without very small columns.

@@ -291,6 +291,111 @@ fn a_confirmed_retention_frees_a_full_disk_without_a_trusted_clock() {
     });
 }
 
+/// A server with default sizes on a disk that another program has filled.
+struct FullDisk {
+    process: Process,
+    disk: Tmpfs,
+}
+
+impl FullDisk {
+    /// The store has one shard of 8,000 records and several megabytes. Half of them are old.
+    fn with_one_shard() -> FullDisk {
+        let disk = Tmpfs::of("size=64m");
+        let process = start(&disk.data(), settings("").path(), |_| {}).unwrap();
+        for batch in 0..16 {
+            let (service, age) = if batch < 8 { ("old", 9 * 86_400_000) } else { ("new", 0) };
+            let lines = String::from_iter(incompressible(batch).lines().map(|line| {
+                let mut line: Value = serde_json::from_str(line).unwrap();
+                line["time"] = json!(line["time"].as_u64().unwrap() - age);
+                line["service"] = json!(service);
+                line["request_id"] = json!(format!("order-000{batch}"));
+                format!("{line}\n")
+            }));
+            post(&url(&process), &lines).expect(200);
+        }
+        request("POST", &format!("{}/api/v1/admin/flush?merge=true", url(&process))).expect(200);
+        FullDisk { process, disk }
+    }
+
+    /// Takes all free space.
+    fn fill(&self) {
+        let mut filler = std::fs::File::options();
+        let mut filler = filler.create(true).append(true).open(self.disk.path().join("filler"));
+        std::io::copy(&mut std::io::repeat(0), filler.as_mut().unwrap()).unwrap_err();
+    }
+
+    /// Kills the server, and starts it on the full disk.
+    fn restart(&mut self, text: &str) {
+        self.process.kill();
+        self.fill();
+        self.process = start(&self.disk.data(), settings(text).path(), |_| {}).unwrap();
+    }
+
+    fn call(&self, method: &str, route: &str) -> Value {
+        request(method, &format!("{}/api/v1/{route}", url(&self.process))).expect(200)
+    }
+
+    fn count(&self, service: &str) -> Value {
+        self.call("GET", &format!("count?q=service:{service}"))["count"].take()
+    }
+
+    fn wait_for_room(&self, batch: u64) {
+        let lines = incompressible(batch);
+        poll("room", || (post(&url(&self.process), &lines).status == 200).then_some(()));
+    }
+}
+
+#[test]
+#[ignore = "needs tmpfs"]
+fn deletions_free_a_disk_that_another_program_has_filled() {
+    let mut full = FullDisk::with_one_shard();
+
+    // The first deletion also has the file of the log. The others have only the reserve.
+    for (parameter, records) in
+        [("id=order-0000", 500), ("id=order-0001", 500), ("q=service:old", 3_000)]
+    {
+        full.fill();
+        assert_eq!(full.call("DELETE", &format!("records?{parameter}"))["deleted"], records);
+        full.call("POST", "admin/flush?merge=true");
+    }
+    full.wait_for_room(100);
+
+    full.restart("");
+    assert_eq!(["old", "new", "filler"].map(|it| full.count(it)), [0, 4_000, 500]);
+}
+
+#[test]
+#[ignore = "needs tmpfs"]
+fn a_deletion_makes_room_after_senders_have_filled_the_log() {
+    let mut full = FullDisk::with_one_shard();
+    full.fill();
+    let is_accepted =
+        |batch: &u64| post(&url(&full.process), &incompressible(*batch)).status == 200;
+    let accepted = (100..).take_while(is_accepted).count() as u64;
+
+    assert_eq!(full.call("DELETE", "records?q=service:filler")["deleted"], 500 * accepted);
+    full.wait_for_room(1_000);
+    full.restart("");
+    assert_eq!(["old", "new", "filler"].map(|it| full.count(it)), [4_000, 4_000, 500]);
+}
+
+#[test]
+#[ignore = "needs tmpfs"]
+fn a_confirmed_retention_rewrites_the_only_shard_of_a_full_disk() {
+    let mut full = FullDisk::with_one_shard();
+    full.call("DELETE", "records?id=order-00015");
+    full.call("POST", "admin/flush?merge=true");
+    full.restart("retention = '7d'");
+    full.fill();
+    assert_eq!(post(&url(&full.process), &incompressible(100)).status, 503);
+
+    let change = full.call("GET", "admin/retention")["change"].take();
+    let route = format!("admin/retention?change={}", change.as_str().unwrap());
+    assert_eq!(full.call("POST", &route)["matched"], 4_000);
+    full.wait_for_room(100);
+    assert_eq!(["old", "new", "filler"].map(|it| full.count(it)), [0, 3_500, 500]);
+}
+
 /// Fault 35: a file system on which no more files can be created.
 #[test]
 #[ignore = "needs tmpfs"]

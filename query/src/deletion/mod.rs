@@ -62,12 +62,14 @@ impl QueryEngine {
         let ranges = found.ranges.clone();
         let mut eraser = QuoteEraser::new(self.store.metadata(), tenant.clone(), found);
         // First, because a call that is repeated after a failure no longer finds the records.
-        let mut eraser = blocking(move || eraser.erase().map(|()| eraser)).await?;
+        let store = self.store.clone();
+        let mut erase = move || store.with_reserve(|| eraser.erase());
+        let erase = blocking(move || erase().map(|()| erase)).await?;
         self.store.note_deletion(tenant, ranges).await;
         let deleted = self.store.delete(tenant, records).await.map_err(QueryError::Storage)?;
         self.journey_cache.clear();
         // Rules and scrapes may have quoted the records meanwhile.
-        blocking(move || eraser.erase()).await?;
+        blocking(erase).await?;
         // Last, so that a refused deletion leaves them.
         self.store.delete_dead_letters(letters).await.map_err(QueryError::Storage)?;
 

@@ -141,7 +141,8 @@ impl StoreInner {
         if records > 0 || !coverage.failures.is_empty() {
             let time = self.shard_writer.clock.now();
             let deletion = Deletion { tenant, targets: &deleted.targets(), before, time };
-            let tombstones = self.shard_writer.catalog.add_tombstones(&deletion);
+            let catalog = &self.shard_writer.catalog;
+            let tombstones = self.with_reserve(|| catalog.add_tombstones(&deletion));
             let tombstones = tombstones.map_err(|error| error.to_string())?;
             let mut state = self.state.write();
             state.add_tombstones(tombstones);

@@ -56,14 +56,18 @@ impl Store {
         let documents = self.metadata();
         let noted = self.blocking(move |store| {
             let deleted_at = store.mode.arrival_clock(store).map_err(|error| error.to_string())?;
-            let updated = documents.update(&key, |content| {
-                let mut all = content.as_deref().map(parse).unwrap_or_default();
-                all.extend(ranges.0.values().map(|range| DeletedRange { deleted_at, ..*range }));
-                merge_earliest(&mut all);
-                *content = Some(serde_json::to_vec(&all).expect("ranges have only numbers"));
-                Ok(())
-            });
-            updated.map_err(|error: MetadataError| error.to_string())
+            let update = || {
+                documents.update(&key, |content| {
+                    let mut all = content.as_deref().map(parse).unwrap_or_default();
+                    all.extend(
+                        ranges.0.values().map(|range| DeletedRange { deleted_at, ..*range }),
+                    );
+                    merge_earliest(&mut all);
+                    *content = Some(serde_json::to_vec(&all).expect("ranges have only numbers"));
+                    Ok(())
+                })
+            };
+            store.with_reserve(update).map_err(|error: MetadataError| error.to_string())
         });
         if let Err(error) = noted.await {
             tracing::warn!(%error, "a repeated import will not be told of this deletion");

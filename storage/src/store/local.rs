@@ -52,6 +52,7 @@ impl Mode for OneMachine {
     fn commit(&self, shared: &StoreInner, mut group: Vec<PendingWrite>) {
         self.number(shared, &mut group);
         let frames: Vec<Frame> = group.iter().map(|pending| pending.frame.clone()).collect();
+        drop(shared.reserve_lent.lock());
         let appended = self.wal.lock().append(&frames);
         match appended {
             Ok(()) => {

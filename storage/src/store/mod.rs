@@ -66,6 +66,8 @@ pub(crate) struct StoreInner {
     pub(crate) retention: RetentionGuard,
     /// A preallocated file that is deleted when the disk is full.
     pub(crate) disk_reserve: Mutex<DiskReserve>,
+    /// Locked while that file is deleted, so that new records do not take its space.
+    pub(crate) reserve_lent: Mutex<()>,
     /// Locked during a deletion: one at a time.
     pub(crate) deleting: Mutex<()>,
     /// Why the last group of requests was not written; none after a success.
@@ -133,6 +135,7 @@ impl Store {
         // The replay thread retries what fails here.
         while is_short && shared.tick_replay().is_ok_and(|has_more| has_more) {}
         shared.apply_harmless_retention();
+        shared.resize_reserve();
         let threads = start_threads(&shared)?;
         let documents = open::documents(settings);
         Ok(Arc::new(Store {
@@ -510,6 +513,7 @@ impl StoreInner {
             maintenance: Mutex::new(maintenance),
             retention: opened.retention,
             disk_reserve: Mutex::new(opened.reserve),
+            reserve_lent: Mutex::new(()),
             deleting: Mutex::new(()),
             last_append_failure: Mutex::new(None),
             last_flush_failure: Mutex::new(None),

@@ -21,9 +21,7 @@ use crate::clock::Clock;
 use crate::compaction::{FlushError, LocalClaim, Rewrite, ShardName, ShardWriter};
 use crate::disk::{Disk, FolderLock, LocalDisk, LockError, is_bad_medium, is_own_folder};
 use crate::id_index::{IdIndexError, MeteredIdIndex};
-use crate::layout::{
-    BACKUP_SOURCE_FILE, CATALOG_FILE, POSTPONED_DIR, RESERVE_FILE, SYSTEM_DIR, WAL_DIR,
-};
+use crate::layout::{BACKUP_SOURCE_FILE, CATALOG_FILE, POSTPONED_DIR, SYSTEM_DIR, WAL_DIR};
 use crate::local_object_store::{
     DurableLocalStore, TEMPORARY_SUFFIX, is_disk_full, spell_as_known,
 };
@@ -206,6 +204,8 @@ pub(crate) fn recover(
         Arc::new(DurableLocalStore::new(disk.clone(), settings.data.clone()));
     refuse_unfinished_copy(&objects, &settings.data.display())?;
     refuse_lost_catalog(disk.as_ref(), objects.as_ref(), &own.join(CATALOG_FILE))?;
+    let mut reserve = DiskReserve::open(disk.clone(), &own, settings.disk_reserve_bytes);
+    reserve.make_room_to_open();
     end_backup(disk.as_ref(), &own)?;
     let catalog = Arc::new(SqliteCatalog::open(&catalog_path(settings))?);
     let position = catalog.checkpoint()?;
@@ -243,8 +243,6 @@ pub(crate) fn recover(
         RetentionGuard::open(shard_writer.catalog.as_ref(), documents, settings, is_empty, true)?;
     let since = shard_writer.clock.monotonic();
     let garbage = replaced.into_iter().map(|path| ObsoleteFile::left(path, since)).collect();
-    let reserve =
-        DiskReserve::open(disk.clone(), own.join(RESERVE_FILE), settings.disk_reserve_bytes);
     let replay = Replay::new(
         log.unreplayed,
         decode.clone(),

@@ -19,7 +19,9 @@ pub(crate) use postponed::{PostponedFolder, PostponedFrame};
 pub(crate) use replay::ReplayReader;
 pub use request::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 pub(crate) use scan::{ScannedRegion, SegmentFile, for_each_region};
-pub(crate) use segments::{RecoveredLog, RecoveryReport, SegmentedWal, WalConfig};
+pub(crate) use segments::{
+    RecoveredLog, RecoveryReport, SegmentedWal, WalConfig, short_segment_bytes,
+};
 
 /// The number of a frame in the log: consecutive, from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +44,8 @@ pub(crate) trait Wal: Send + Debug {
     /// shards. It also removes those that an earlier call has allowed.
     fn forget(&mut self, through: SeqNo) -> Result<(), WalError>;
 
-    /// Lets the next frame begin a new file, so that the log can remove all earlier ones.
+    /// Lets the next frame begin a new file, so that the log can remove all earlier ones. It frees
+    /// the unused space of the last file.
     fn end_file(&mut self);
 
     /// The first frame that is still in the log; `SeqNo(u64::MAX)` if there is none.

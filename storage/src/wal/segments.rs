@@ -16,6 +16,7 @@
 //! other error it is unknown what the disk has, also of earlier frames.
 
 use std::collections::VecDeque;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -29,6 +30,11 @@ use crate::disk::{Disk, DiskFile, is_out_of_space, read_all};
 use crate::settings::Durability;
 
 const EXTENSION: &str = "wal";
+
+/// The length of a file on a disk that has no room for one of `segment_bytes`.
+pub(crate) fn short_segment_bytes(segment_bytes: u64) -> u64 {
+    segment_bytes.div_ceil(128)
+}
 
 /// A log in files of `segment_bytes`.
 #[derive(Debug)]
@@ -232,8 +238,19 @@ impl SegmentedWal {
 
     /// Creates a new file with space for at least `frame_bytes`.
     fn rotate(&mut self, first: SeqNo, frame_bytes: u64) -> Result<(), WalError> {
+        let needed = HEADER.len() as u64 + frame_bytes;
+        match self.begin_file(first, self.segment_bytes.max(needed)) {
+            Err(WalError::Refused { error, .. }) if is_out_of_space(&error) => {
+                self.end_file();
+                self.forget(SeqNo(0))?;
+                self.begin_file(first, short_segment_bytes(self.segment_bytes).max(needed))
+            }
+            begun => begun,
+        }
+    }
+
+    fn begin_file(&mut self, first: SeqNo, bytes: u64) -> Result<(), WalError> {
         let path = segment_path(&self.folder, first);
-        let bytes = self.segment_bytes.max(HEADER.len() as u64 + frame_bytes);
         // A file that was created and has no frame has the same name as the new one, which replaces
         // it. If creating the new one fails, the old one must neither be written to nor be closed
         // like a file with frames.
@@ -321,6 +338,9 @@ impl Wal for SegmentedWal {
             active.path != segment_path(&self.folder, active.last.next()) && !active.has_refused
         };
         if let Some(active) = self.active.take_if(can_end) {
+            // The flush that frees the file may need its unused space. After a failure or a crash,
+            // the file only keeps its zeros.
+            _ = active.file.set_len(active.offset);
             self.closed.push_back((active.path, active.last));
         }
     }
@@ -346,7 +366,13 @@ impl SegmentFile {
         let paths = segment_paths(disk, folder)?;
         let newest = paths.last().cloned();
         let read = move |path: &Path| -> std::io::Result<SegmentFile> {
-            let bytes = read_all(disk.open_read(path)?.as_ref())?.into();
+            let file = disk.open_read(path)?;
+            let bytes = match read_all(file.as_ref()) {
+                // A running server has cut the unused space off meanwhile.
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => read_all(file.as_ref())?,
+                read => read?,
+            };
+            let bytes = bytes.into();
             Ok(SegmentFile { bytes, is_newest: newest.as_deref() == Some(path) })
         };
         Ok(paths.into_iter().map(move |path| (path.clone(), read(&path))))

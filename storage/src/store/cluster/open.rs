@@ -8,7 +8,7 @@ use crate::clock::Clock;
 use crate::compaction::ShardWriter;
 use crate::disk::{Disk, FolderLock, exists};
 use crate::id_index::MeteredIdIndex;
-use crate::layout::{CATALOG_FILE, RESERVE_FILE, SYSTEM_DIR};
+use crate::layout::{CATALOG_FILE, SYSTEM_DIR};
 use crate::memtable::StoreState;
 use crate::metrics::Metrics;
 use crate::read::snapshot::Summarizer;
@@ -66,7 +66,7 @@ pub(crate) fn open(
         node.settings.roles.index,
     )?;
     // Not the reserve of a server that uses the same data folder.
-    let reserve = own.join("node-0").join(RESERVE_FILE);
+    let reserve = own.join("node-0");
     Ok(OpenedStore {
         lock,
         shard_writer: ShardWriter {
@@ -86,6 +86,6 @@ pub(crate) fn open(
         garbage: Vec::new(),
         retention,
         replay: None,
-        reserve: DiskReserve::open(disk.clone(), reserve, 0),
+        reserve: DiskReserve::open(disk.clone(), &reserve, 0),
     })
 }

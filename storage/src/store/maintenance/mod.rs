@@ -26,13 +26,12 @@ use std::time::Duration;
 
 use crate::compaction::{Claim, FlushError, FlushOutput, MergeMode, TrustedClock};
 use crate::id_index::ShardKeys;
-use crate::layout::SYSTEM_DIR;
 use crate::memtable::{ImmutableMemtable, ShardList};
 use crate::metrics::Step;
 use crate::retention::RetentionInForce;
 use crate::store::StoreInner;
 use crate::thread_priority::lower_thread_priority;
-use crate::wal::SeqNo;
+use crate::wal::{SeqNo, short_segment_bytes};
 
 pub(crate) use disk_reserve::DiskReserve;
 pub(crate) use gc::ObsoleteFile;
@@ -136,11 +135,8 @@ impl StoreInner {
         if self.last_append_failure.lock().is_none() || self.poisoned.get().is_some() {
             return;
         }
-        let path = self.settings.data.join(SYSTEM_DIR).join("space");
-        let tried =
-            self.disk.create(&path).and_then(|file| file.allocate(self.settings.wal_segment_bytes));
-        let removed = self.disk.remove(&path);
-        if tried.and(removed).is_ok() {
+        let bytes = short_segment_bytes(self.settings.wal_segment_bytes);
+        if self.disk_reserve.try_lock().is_some_and(|reserve| reserve.probe(bytes).is_ok()) {
             *self.last_append_failure.lock() = None;
         }
     }
@@ -151,6 +147,8 @@ impl StoreInner {
         if self.flushing.is_locked() {
             return Ok(false);
         }
+        // A flush frees the files of the log, and leaves deleted records out.
+        let lacks_space = self.last_append_failure.lock().is_some();
         let due = {
             let state = self.state.read();
             let age = state
@@ -162,7 +160,7 @@ impl StoreInner {
             old || state.accepted.immutable.is_some()
                 || state.accepted.bytes() >= self.settings.flush_bytes
         };
-        if due { self.flush_once() } else { Ok(false) }
+        if due || lacks_space { self.flush_once() } else { Ok(false) }
     }
 
     /// Flushes all records that were accepted before this call. It does not wait for an empty
@@ -181,6 +179,12 @@ impl StoreInner {
             return Ok(false);
         }
         self.make_headroom();
+        let has_flushed = self.with_reserve(|| self.flush_memtable())?;
+        self.resize_reserve();
+        Ok(has_flushed)
+    }
+
+    fn flush_memtable(&self) -> Result<bool, FlushError> {
         let _one_at_a_time = self.flushing.lock();
         let (frozen, is_replaying) = {
             let mut state = self.state.write();
@@ -269,14 +273,12 @@ impl StoreInner {
             round.write(Step::Purge, || self.free_space(Self::tick_purge));
             round.step(Step::Garbage, || self.free_space(Self::tick_gc));
             round.write(Step::DiskLimit, || self.free_space(Self::keep_below_limit));
-            if round.failure.is_none() {
-                self.disk_reserve.lock().hold();
-            }
             if !round.has_more {
                 let effort = round.effort;
                 round.write(Step::Merge, || self.tick_merge(effort));
                 round.step(Step::Garbage, || self.tick_gc());
             }
+            self.resize_reserve();
             round.write(Step::IdIndex, || self.tick_id_index());
             round.waits_for_others =
                 !std::mem::take(&mut self.maintenance.lock().of_others).is_empty();
@@ -290,14 +292,14 @@ impl StoreInner {
 
     /// Runs a step that frees space, and needs a little space for that.
     fn free_space(&self, step: fn(&Self) -> Result<bool, FlushError>) -> Result<bool, FlushError> {
-        match step(self) {
-            Err(error @ FlushError::Read { .. }) => Err(error),
-            Err(error) if self.disk_reserve.lock().release() => {
-                tracing::warn!(%error, "the disk is full: deleted the reserve file, retrying");
-                step(self)
-            }
-            result => result,
-        }
+        // Space does not help with a shard that cannot be read.
+        let attempt = || match step(self) {
+            result @ (Ok(_) | Err(FlushError::Read { .. })) => Ok(result),
+            Err(error) => Err(error),
+        };
+        let result = self.with_reserve(attempt).flatten();
+        self.resize_reserve();
+        result
     }
 
     pub(crate) fn is_closing(&self) -> bool {

@@ -240,6 +240,10 @@ impl StoreInner {
     /// Flushes replayed records, as in normal operation.
     fn flush_replayed(&self, replay: &mut Replay) -> Result<(), FlushError> {
         self.make_headroom();
+        self.with_reserve(|| self.write_replayed(replay))
+    }
+
+    fn write_replayed(&self, replay: &mut Replay) -> Result<(), FlushError> {
         let _one_at_a_time = self.flushing.lock();
         let frozen = self.state.write().rotate_replayed();
         let Some(frozen) = frozen else { return Ok(()) };

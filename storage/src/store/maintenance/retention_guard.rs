@@ -136,8 +136,7 @@ impl Store {
             };
 
             // A shorter retention is the remedy for a full disk, so it must work on one.
-            let mut reserve = store.disk_reserve.lock();
-            save().or_else(|error| if reserve.release() { save() } else { Err(error) })?;
+            store.with_reserve(save)?;
             store.closed.1.notify_all();
             Ok(())
         })
