@@ -20,7 +20,7 @@ use needle_stitch as stitch;
 
 pub use alerts::*;
 pub use deletion::{DeletionMark, RetentionMark};
-pub use engine::deletion::{DeleteBy, DeleteRequest};
+pub use engine::deletion::{DeleteBy, DeleteReading, DeleteRequest, WordMatch};
 pub use engine::summarizer::summarize;
 pub use engine::trace_view::TraceView;
 pub use engine::{
@@ -54,4 +54,5 @@ pub use output::table::{Cell, Table, TableColumnSummary, escape_formula};
 pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;
 pub use search::query_ids::certain_ids;
+pub use search::warnings::misreading;
 pub use services::span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};

@@ -269,6 +269,7 @@ impl<'a> Parser<'a> {
     fn words(&self, text: SearchText, position: usize) -> Result<Option<Predicate>, LanguageError> {
         self.progress.count_term(position)?;
         self.count_pattern(&text, position)?;
+        self.progress.note_typed(&text);
         Ok(match text {
             SearchText::Quoted(text) => Some(quoted_predicate(&text, position)?),
             SearchText::Bare { text, .. }
@@ -384,6 +385,7 @@ impl<'a> Parser<'a> {
         }
         let operand = &operand.clone().patterned();
         self.count_pattern(&operand.text, operand.position)?;
+        self.progress.note_typed(&operand.text);
         match &self.step {
             Some(step) => step.test(subject, operand, position),
             None => meaning(name, operand).map(Condition::Stored),

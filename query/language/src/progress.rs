@@ -8,6 +8,7 @@ use crate::tree::Expression;
 
 use super::error::LanguageError;
 use super::marks::{Expected, Mark, MarkKind};
+use super::token::SearchText;
 use crate::limits::{
     PIPE_COPIED_PARTS_MAX, PIPE_PARTS_MAX, QUERY_DEPTH_MAX, QUERY_PATTERNS_MAX, QUERY_TERMS_MAX,
 };
@@ -26,6 +27,7 @@ pub(super) struct Progress {
     marks: RefCell<Vec<Mark>>,
     /// Fields of steps that a relation names, and does not see.
     unseen: RefCell<BTreeSet<String>>,
+    typed_texts: RefCell<Vec<String>>,
     /// The position at which an editor asks what can stand there, and the answers so far.
     asked_at: Option<usize>,
     expected: RefCell<Vec<Expected>>,
@@ -114,6 +116,17 @@ impl Progress {
         let names = later.filter(|mark| mark.kind == MarkKind::Field);
         let names = names.map(|mark| query[mark.range.clone()].to_owned());
         self.unseen.borrow_mut().extend(names.filter(|name| made.contains(name)));
+    }
+
+    /// Notes a word, a phrase or a value with its punctuation, which its predicate may lack.
+    pub(super) fn note_typed(&self, text: &SearchText) {
+        if let SearchText::Quoted(text) | SearchText::Bare { text, .. } = text {
+            self.typed_texts.borrow_mut().push(text.clone());
+        }
+    }
+
+    pub(super) fn take_typed_texts(&self) -> Vec<String> {
+        self.typed_texts.take()
     }
 
     /// The notes for the answer.

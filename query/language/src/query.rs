@@ -29,6 +29,7 @@ pub struct Query {
     patterns_at: Option<usize>,
     /// What the parser has to say about the text. Every answer with notes passes them on.
     pub notes: Vec<String>,
+    typed_texts: Vec<String>,
 }
 
 impl Default for Query {
@@ -42,6 +43,7 @@ impl Default for Query {
             filter_end: 0,
             patterns_at: None,
             notes: Vec::new(),
+            typed_texts: Vec::new(),
         }
     }
 }
@@ -85,6 +87,7 @@ impl Query {
             filter_end,
             patterns_at,
             notes: notes.chain(progress.notes()).collect(),
+            typed_texts: progress.take_typed_texts(),
         };
         match patterns_at {
             Some(position) if query.makes_table() => Err(LanguageError::new(
@@ -128,6 +131,11 @@ impl Query {
     /// What the parser has to say about the text.
     pub fn notes(&self) -> &[String] {
         &self.notes
+    }
+
+    /// Its words, phrases and values with their punctuation, and without quotes.
+    pub fn typed_texts(&self) -> &[String] {
+        &self.typed_texts
     }
 
     /// Notes on what stays text, although it may be meant as syntax.

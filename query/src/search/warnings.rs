@@ -95,6 +95,22 @@ pub(crate) fn on_words_in_where(
     words.into_iter().filter(is_field).map(warning).collect()
 }
 
+/// Says why the text of a condition is probably read otherwise than it is meant. Where a wrong
+/// selection does harm, as in a deletion or the filter of a reader, that is an error.
+pub fn misreading(query: &Query) -> Option<String> {
+    if lacks_value(query.text()) {
+        return Some("a field has no value after its `:`: add it, or use quotes".to_owned());
+    }
+    query.hints().iter().cloned().chain(of(query.filter(), &[], true, |_| None)).next()
+}
+
+/// Whether a word outside of quotes ends with `:`. A search takes `user.id:` for a word.
+fn lacks_value(condition: &str) -> bool {
+    let unescaped = condition.replace("\\\\", "_").replace("\\\"", "_");
+    let unquoted = Vec::from_iter(unescaped.split('"').step_by(2)).join("_");
+    unquoted.split(|it: char| it.is_whitespace() || it == ')').any(|word| word.ends_with(':'))
+}
+
 /// What a condition tests, without its values.
 pub(crate) fn tested_names(predicate: &Predicate) -> BTreeSet<String> {
     let mut names = BTreeSet::new();

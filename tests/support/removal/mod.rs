@@ -81,7 +81,7 @@ impl Run<'_> {
         let preview = self.call("DELETE", &format!("{path}&dry_run=true"), tenant).expect(200);
         self.assert_describes(&preview, &records);
         assert_eq!(preview["dead_letters"], letters.len(), "{preview}");
-        if matches!(condition, Condition::Phrase) {
+        if matches!(condition, Condition::Phrase { .. }) {
             let texts = records.iter().map(|line| json!({"text": line.address}));
             assert_counts(&preview["texts"], texts);
         }

@@ -48,8 +48,10 @@ impl Line {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Condition {
     Id(u64),
-    /// The phrase `"lee@example.com"`.
-    Phrase,
+    /// The phrase `"lee@example.com"`, only as a whole address or also within one.
+    Phrase {
+        is_whole: bool,
+    },
     Origin(&'static str),
     Mention(&'static str),
 }
@@ -69,7 +71,7 @@ impl Deletion {
             Condition::Id(random.below(REQUESTS)),
             Condition::Origin(random.pick::<&str>(&SERVICES)),
             Condition::Mention(random.pick::<&str>(&SERVICES)),
-            Condition::Phrase,
+            Condition::Phrase { is_whole: random.happens(0.5) },
         ];
         conditions.map(|condition| {
             let has_range = !matches!(condition, Condition::Id(_));
@@ -86,7 +88,10 @@ impl Deletion {
     pub(super) fn path(&self, now_ns: i64) -> String {
         let mut parameters = vec![match self.condition {
             Condition::Id(request) => format!("id=order-000{request}"),
-            Condition::Phrase => "q=*:%22lee@example.com%22".to_owned(),
+            Condition::Phrase { is_whole } => {
+                let word_match = if is_whole { "whole" } else { "part" };
+                format!("q=*:%22lee@example.com%22&match={word_match}")
+            }
             Condition::Origin(name) => format!("q=service:{name}&by=origin"),
             Condition::Mention(name) => format!("q=service:{name}&by=mention"),
         }];
@@ -108,7 +113,8 @@ impl Deletion {
     pub(super) fn selects(&self, line: &Line) -> bool {
         let matches = match self.condition {
             Condition::Id(request) => line.request == request,
-            Condition::Phrase => line.address.contains("lee@"),
+            Condition::Phrase { is_whole: true } => line.address == "lee@example.com",
+            Condition::Phrase { is_whole: false } => line.address.contains("lee@"),
             Condition::Origin(name) => line.sender == name,
             Condition::Mention(name) => line.service == name,
         };

@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use needle_storage::model::{RecordId, RecordsView, Tenant, UnixNanos, column};
-use needle_storage::predicate::{IdTest, MatchedTexts};
+use needle_storage::predicate::{IdTest, MatchedTexts, WholeMatches, without};
 use needle_storage::{ColumnScan, DeletedRanges, DeletedRecords, RecordList, Search};
 
-use super::FoundDeletion;
+use super::{FoundDeletion, WordMatch, unclear};
 use crate::engine::context::QueryContext;
 use crate::error::QueryError;
 use crate::output::completeness::completeness;
@@ -23,6 +23,8 @@ const READ_RECORDS_MAX: u64 = 100_000;
 const COUNTED_TEXTS_MAX: usize = 10_000;
 /// The different texts in an answer.
 const SHOWN_TEXTS_MAX: usize = 100;
+/// The different texts in the refusal of partial matches.
+const REFUSED_TEXTS_MAX: usize = 5;
 
 /// Where the records of a deletion are searched.
 pub(super) struct Listing<'a> {
@@ -32,6 +34,10 @@ pub(super) struct Listing<'a> {
     pub(super) until: RecordId,
     /// Whether the answer has the texts that matched.
     pub(super) with_texts: bool,
+    /// The words and phrases of the condition, with their punctuation.
+    pub(super) typed_texts: &'a [String],
+    /// Without a choice, a partial match refuses the deletion.
+    pub(super) word_match: Option<WordMatch>,
 }
 
 /// The records that a scan has found so far.
@@ -54,18 +60,21 @@ impl Listing<'_> {
         search: Search,
         id: Option<&IdTest>,
     ) -> Result<FoundDeletion, QueryError> {
-        let Listing { context, tenant, until, with_texts } = *self;
+        let Listing { context, tenant, until, with_texts, typed_texts, word_match } = *self;
+        let whole = WholeMatches::new(&search.predicate, typed_texts)
+            .filter(|_| word_match != Some(WordMatch::Part));
         let scan = ColumnScan {
             predicate: &search.predicate,
             start: search.start,
             end: search.end,
             columns: &[column::RECORD_ID, column::SERVICE_NAME, column::TIMESTAMP],
             attributes: &[],
-            also: (with_texts || id.is_some()).then_some(&search.predicate),
+            also: (with_texts || id.is_some() || whole.is_some()).then_some(&search.predicate),
         };
-        let texts = with_texts.then(|| MatchedTexts::of(&search.predicate));
+        let texts = MatchedTexts::of(&search.predicate);
 
         let mut matches = Matches::default();
+        let mut partial = Matches::default();
         let is_full = Cell::new(false);
         let stops = || is_full.get() || context.cancelled()();
         let scanned = context.snapshot.scan_columns(&scan, &stops, &mut |view, rows| {
@@ -74,9 +83,19 @@ impl Listing<'_> {
             if let Some(hidden) = id.map(|id| id.rows_with_terms(view)) {
                 rows.retain(|row| hidden.binary_search(row).is_ok());
             }
-            matches.add(view, &rows, texts.as_ref());
-            is_full.set(matches.records.stored_bytes() > LIST_BYTES_MAX);
+            if let Some(whole_rows) = whole.as_ref().map(|whole| whole.select(view, &rows)) {
+                if word_match.is_none() {
+                    partial.add(view, &without(rows, &whole_rows), Some(&texts));
+                }
+                rows = whole_rows;
+            }
+            matches.add(view, &rows, with_texts.then_some(&texts));
+            let bytes = matches.records.stored_bytes() + partial.records.stored_bytes();
+            is_full.set(bytes > LIST_BYTES_MAX);
         });
+        if partial.records.count() > 0 {
+            return Err(partial.refusal());
+        }
         if is_full.get() {
             return Err(QueryError::TooLarge(format!(
                 "nothing was deleted: more than {} records match: delete shorter time ranges, one \
@@ -121,6 +140,19 @@ impl Matches {
                 *self.by_text.entry(text).or_default() += 1;
             }
         }
+    }
+
+    /// Refuses a deletion because these records have its words only as a part of other text.
+    fn refusal(self) -> QueryError {
+        let more = if self.by_text.len() > REFUSED_TEXTS_MAX { ", …" } else { "" };
+        let texts = most_first(self.by_text).take(REFUSED_TEXTS_MAX);
+        let texts = Vec::from_iter(texts.map(|(text, _)| format!("`{text}`"))).join(", ");
+        unclear(&format!(
+            "in {} of the records, the words match only within a longer text or with other \
+             punctuation ({texts}{more}): add `--match whole` to keep these records, or `--match \
+             part` to delete them too (in the API: match=whole, match=part)",
+            self.records.count()
+        ))
     }
 
     fn answer(self, tenant: &Tenant) -> DeleteAnswer {

@@ -20,8 +20,26 @@ use listing::Listing;
 pub enum DeleteRequest {
     /// Those that carry an id, in any format.
     Id(String),
-    /// Those that match a condition. Without a reading, both readings must select the same records.
-    Matching(Box<Scope>, Option<DeleteBy>),
+    /// Those that match a condition.
+    Matching(Box<Scope>, DeleteReading),
+}
+
+/// How a condition is read. Where there is no choice, both readings must select the same records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DeleteReading {
+    /// The reading of names.
+    pub by: Option<DeleteBy>,
+    /// The reading of words and phrases.
+    pub word_match: Option<WordMatch>,
+}
+
+/// Where a word or a phrase matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WordMatch {
+    /// Only where it is a whole address, name, id or path, with the same punctuation.
+    Whole,
+    /// As in a search: `"lee@example.com"` also matches `ann.lee@example.com`.
+    Part,
 }
 
 /// How a condition reads a name such as `service` or `namespace`.
@@ -58,7 +76,14 @@ impl QueryEngine {
         let own = tenant.clone();
         self.run("delete", tenant, move |context| {
             let examined = until.min(context.snapshot.next_record_id());
-            let listing = Listing { context: &context, tenant: &own, until: examined, with_texts };
+            let listing = Listing {
+                context: &context,
+                tenant: &own,
+                until: examined,
+                with_texts,
+                typed_texts: &[],
+                word_match: None,
+            };
             match &request {
                 DeleteRequest::Id(id) => {
                     let test = id_test(id)?;
@@ -66,7 +91,11 @@ impl QueryEngine {
                     let search = unlimited(Predicate::Id(test.clone()), None, None);
                     Ok(FoundDeletion { records, ..listing.list(search, Some(&test))? })
                 }
-                DeleteRequest::Matching(scope, by) => find_matching(&listing, scope, *by),
+                DeleteRequest::Matching(scope, DeleteReading { by, word_match }) => {
+                    let typed_texts = scope.query.typed_texts();
+                    let listing = Listing { typed_texts, word_match: *word_match, ..listing };
+                    find_matching(&listing, scope, *by)
+                }
             }
         })
         .await
@@ -108,7 +137,8 @@ fn find_matching(
 
     // The author may have the records of a role in mind, or those of a search.
     if by.is_none() && query.may_name_origin() {
-        let without_texts = Listing { with_texts: false, ..*listing };
+        let word_match = listing.word_match.or(Some(WordMatch::Whole));
+        let without_texts = Listing { with_texts: false, word_match, ..*listing };
         let other = without_texts.list(unlimited(of_origin()?, start, end), None)?;
 
         // If no origin has the name and none contradicts a line, only the mention can be meant.
@@ -146,11 +176,7 @@ impl DeleteRequest {
         if is_always_true(query.filter()) {
             return Err(unclear("the condition is empty or matches every record"));
         }
-        if lacks_value(query.text()) {
-            return Err(unclear("a field has no value after its `:`: add it, or use quotes"));
-        }
-        let doubts = [query.hints(), &warnings::of(query.filter(), &[], true, |_| None)].concat();
-        doubts.first().map_or(Ok(()), |doubt| Err(unclear(doubt)))
+        warnings::misreading(query).map_or(Ok(()), |reason| Err(unclear(&reason)))
     }
 
     /// Describes it for the audit log. A condition may be a secret, so only its fields are named.
@@ -166,13 +192,6 @@ impl DeleteRequest {
             (DeleteRequest::Matching(..), false) => "a condition".to_owned(),
         }
     }
-}
-
-/// Whether a word outside of quotes ends with `:`. A search takes `user.id:` for a word.
-fn lacks_value(condition: &str) -> bool {
-    let unescaped = condition.replace("\\\\", "_").replace("\\\"", "_");
-    let unquoted = Vec::from_iter(unescaped.split('"').step_by(2)).join("_");
-    unquoted.split(|it: char| it.is_whitespace() || it == ')').any(|word| word.ends_with(':'))
 }
 
 fn id_test(id: &str) -> Result<IdTest, QueryError> {

@@ -50,34 +50,26 @@ impl<'p> MatchedTexts<'p> {
     }
 
     fn add_tests(&mut self, predicate: &'p Predicate, branches: &[&'p Predicate]) {
-        let within_text = match predicate {
+        match predicate {
             Predicate::And(all) => return all.iter().for_each(|it| self.add_tests(it, branches)),
             Predicate::Or(any) => {
                 return any.iter().for_each(|it| self.add_tests(it, &[branches, &[it]].concat()));
             }
-            Predicate::Text(test) | Predicate::AnyValue(test) => Some(test.clone()),
+            Predicate::Text(_) | Predicate::AnyValue(_) => {}
             Predicate::Field { field: Field::Time | Field::Severity | Field::Duration, .. } => {
                 return;
             }
-            Predicate::Field { field, test } => match test.of_whole() {
-                FieldTest::Text(test) => Some(test.clone()),
-                FieldTest::Regex(regex) => Some(TextTest::Regex(regex.clone())),
-                FieldTest::Compare(Comparison::Equal, literal) if *field == Field::Body => {
-                    let mut words = Vec::new();
-                    words_lowercase(&literal.text, |word| words.push(word.to_owned()));
-                    Some(TextTest::Phrase(words))
-                }
-                FieldTest::Compare(Comparison::Equal, _)
-                | FieldTest::Wildcard(_)
-                | FieldTest::OfPath(_) => None,
+            Predicate::Field { test, .. } => match test.of_whole() {
+                FieldTest::Compare(Comparison::Equal, _) => {}
                 FieldTest::Compare(..) | FieldTest::Exists => return,
+                _ => {}
             },
             _ => return,
-        };
+        }
         self.tests.push(ShownTest {
             predicate,
             branches: branches.to_vec(),
-            search: within_text.map(ExcerptSearch::new),
+            search: searched_words(predicate).map(ExcerptSearch::new),
         });
     }
 
@@ -96,8 +88,26 @@ impl<'p> MatchedTexts<'p> {
     }
 }
 
+/// What a test searches for within a text. None if it compares a whole value.
+pub(super) fn searched_words(predicate: &Predicate) -> Option<TextTest> {
+    match predicate {
+        Predicate::Text(test) | Predicate::AnyValue(test) => Some(test.clone()),
+        Predicate::Field { field, test } => match test.of_whole() {
+            FieldTest::Text(test) => Some(test.clone()),
+            FieldTest::Regex(regex) => Some(TextTest::Regex(regex.clone())),
+            FieldTest::Compare(Comparison::Equal, literal) if *field == Field::Body => {
+                let mut words = Vec::new();
+                words_lowercase(&literal.text, |word| words.push(word.to_owned()));
+                Some(TextTest::Phrase(words))
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
 /// Calls `visit` with the texts that a test reads, in those rows that pass it.
-fn for_each_tested_text(
+pub(super) fn for_each_tested_text(
     predicate: &Predicate,
     view: &RecordsView<'_>,
     rows: &[u32],

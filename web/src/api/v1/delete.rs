@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use axum::response::Response;
 use needle_api::{DeleteAnswer, RetentionAnswer};
-use needle_query::{DeleteBy, DeleteRequest, DeletionMark, RetentionMark};
+use needle_query::{
+    DeleteBy, DeleteReading, DeleteRequest, DeletionMark, RetentionMark, WordMatch,
+};
 use serde::Deserialize;
 
 use super::call::{Call, InRange};
@@ -34,6 +36,10 @@ pub(crate) struct DeleteParameters {
     /// With `q`: `origin` reads names such as `service` as the filter of a role does, and `mention`
     /// as a search does. Without it, both must select the same records.
     by: Option<String>,
+    /// With `q`: `whole` keeps the records that have a word or phrase only within a longer address,
+    /// id or path, and `part` deletes them too. Without it, such a record refuses the deletion.
+    #[serde(rename = "match")]
+    word_match: Option<String>,
     /// `before` of a dry run, to delete only what that has counted.
     before: Option<String>,
 }
@@ -111,25 +117,35 @@ fn mark<T>(
     parse(&value).map(Some).ok_or(ApiError::Parameter { name, value, hint })
 }
 
+/// Parses a parameter that has two values.
+fn choice<T: Copy>(
+    name: &'static str,
+    text: Option<String>,
+    values: [(&str, T); 2],
+) -> Result<Option<T>, ApiError> {
+    let Some(value) = text else { return Ok(None) };
+    let chosen = values.iter().find(|(word, _)| *word == value).map(|(_, chosen)| Some(*chosen));
+    let hint = format!("use {} or {}", values[0].0, values[1].0);
+    chosen.ok_or(ApiError::Parameter { name, value, hint })
+}
+
 async fn request(call: &Call, parameters: DeleteParameters) -> Result<DeleteRequest, ApiError> {
     let refused = |value, hint: &str| ApiError::Parameter { name: "id", value, hint: hint.into() };
-    let by = match parameters.by.as_deref() {
-        None => None,
-        Some("origin") => Some(DeleteBy::Origin),
-        Some("mention") => Some(DeleteBy::Mention),
-        Some(other) => {
-            let hint = "use origin or mention".to_owned();
-            return Err(ApiError::Parameter { name: "by", value: other.to_owned(), hint });
-        }
+    let readings = [("origin", DeleteBy::Origin), ("mention", DeleteBy::Mention)];
+    let word_matches = [("whole", WordMatch::Whole), ("part", WordMatch::Part)];
+    let reading = DeleteReading {
+        by: choice("by", parameters.by, readings)?,
+        word_match: choice("match", parameters.word_match, word_matches)?,
     };
-    let has_scope = call.start.is_some() || call.end.is_some() || by.is_some();
+    let has_scope =
+        call.start.is_some() || call.end.is_some() || reading != DeleteReading::default();
     match (non_empty(parameters.id), parameters.q) {
         (None, Some(q)) => {
-            Ok(DeleteRequest::Matching(call.scope("delete", Some(&q)).await?.into(), by))
+            Ok(DeleteRequest::Matching(call.scope("delete", Some(&q)).await?.into(), reading))
         }
         (Some(id), None) if !has_scope => Ok(DeleteRequest::Id(id)),
         (Some(id), _) => {
-            Err(refused(id, "it takes no `q`, `start`, `end` or `by`: write id:… in `q`"))
+            Err(refused(id, "it takes no `q`, `start`, `end`, `by` or `match`: write id:… in `q`"))
         }
         (None, None) => Err(refused(
             String::new(),
