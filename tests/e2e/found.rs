@@ -215,21 +215,6 @@ fn grep_and_tail_select_alike() {
 }
 
 #[test]
-fn a_script_deletes_no_more_for_a_day_in_words_than_it_did() {
-    let server = server();
-    let deletion = ["delete", "--query", "errored", "--since", "today"];
-    let output = server.cli(&[&deletion[..], &["--yes"]].concat());
-    assert_eq!(output.status.code(), Some(1));
-    assert!(stderr_of(&output).contains("leave out --yes and confirm"), "{output:?}");
-    assert_eq!(server.search("errored").len(), 1);
-    let preview = stderr_of(&server.cli(&[&deletion[..], &["--dry-run"]].concat()));
-    assert!(
-        preview.contains("time range: from ") && preview.contains(" 00:00:00.000"),
-        "{preview}"
-    );
-}
-
-#[test]
 fn one_request_has_the_fields_of_the_matches_and_their_values() {
     let server = server();
     let facets = |parameters: &[(&str, &str)]| {

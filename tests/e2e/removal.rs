@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::deletion::{aged, delete};
-use crate::harness::{Server, poll, repository, stdout_of};
+use crate::harness::{Server, poll, run, stdout_of};
 use crate::otlp::{MS, configured, now};
 
 struct OneServer {
@@ -135,7 +135,7 @@ fn a_deletion_asks_whether_origin_or_mention_is_meant() {
 }
 
 #[test]
-fn a_preview_shows_the_texts_and_the_recipe_of_the_manual_matches_one_address() {
+fn a_preview_shows_the_texts_that_matched() {
     let server = Server::start();
     let addresses =
         ["LEE@example.com", "ann.lee@example.com", "lee@example.com", "lee@example.com.au"];
@@ -146,13 +146,14 @@ fn a_preview_shows_the_texts_and_the_recipe_of_the_manual_matches_one_address() 
             json!({"msg": "queued", "to": to}),
         ]);
     }
-    let texts =
-        |q: &str| delete(&server, &[("q", q), ("dry_run", "true")]).expect(200)["texts"].clone();
+    let texts_with = |q: &str, word_match: &str| {
+        let parameters = [("q", q), ("match", word_match), ("dry_run", "true")];
+        delete(&server, &parameters).expect(200)["texts"].clone()
+    };
+    let texts = |q: &str| texts_with(q, "part");
     let each = |texts: &[&str], records: u64| {
         Value::from_iter(texts.iter().map(|text| json!({"text": text, "records": records})))
     };
-    let manual = std::fs::read_to_string(repository().join("docs/retention.md")).unwrap();
-    let recipe = manual.split('\'').find(|part| part.starts_with("*:/(?i)")).unwrap();
 
     for _ in ["in memory", "in a shard"] {
         assert_eq!(texts(r#"*:"lee@example.com""#), each(&addresses, 3));
@@ -160,11 +161,92 @@ fn a_preview_shows_the_texts_and_the_recipe_of_the_manual_matches_one_address() 
         assert_eq!(texts("(mail queued) OR sent"), each(&["sent"], 4));
         assert_eq!(texts("body:lee"), each(&addresses, 2));
         assert_eq!(texts("to:lee@*"), each(&addresses[2..], 1));
-        assert_eq!(texts(recipe), each(&["LEE@example.com", "lee@example.com"], 3));
+        let whole = each(&["LEE@example.com", "lee@example.com"], 3);
+        assert_eq!(texts_with("*:lee@example.com", "whole"), whole);
+        assert_eq!(texts(r"*:/(?i)(^|[^.])lee@example\.com\.?($|[^.a])/"), whole);
         server.flush();
     }
-    let shown = stdout_of(&server.cli(&["delete", "--query=lee", "--dry-run"]));
+    let shown = stdout_of(&server.cli(&["delete", "--query=lee", "--match=part", "--dry-run"]));
     assert!(shown.contains("3  ann.lee@example.com\n") && shown.contains("oldest 2"), "{shown}");
+}
+
+#[test]
+fn a_match_within_a_longer_text_is_refused_until_whole_or_part_is_chosen() {
+    let server = Server::start();
+    for (query, own, other) in [
+        (r#""lee@example.com""#, "lee@example.com", "ann.lee@example.com"),
+        ("body:kim@example.com", "kim@example.com", "kim@example.com.au"),
+        ("*:jo.ann@example.com", "jo.ann@example.com", "jo-ann@example.com"),
+        ("10.0.0.1", "10.0.0.1", "10.0.0.1.5"),
+        ("(u-47 OR u-48) -other", "u-47", "u-47-b"),
+        ("db", "db", "db.example.net"),
+        (r#""/home/max""#, "/home/max", "/home/max/notes"),
+    ] {
+        let lines = |text: &str| {
+            [format!("sent to {text}."), format!("user={text} ok"), format!("got '{text}'")]
+                .map(|message| json!({"msg": message}))
+        };
+        server.send_lines(&lines(own));
+        server.flush();
+        assert_eq!(delete(&server, &[("q", query), ("dry_run", "")]).expect(200)["matched"], 3);
+
+        server.send_lines(&lines(other));
+        delete(&server, &[("q", query)]).expect(400);
+        for flag in ["--dry-run", "--yes"] {
+            let refused = server.cli(&["delete", "--query", query, flag]);
+            let said = String::from_utf8_lossy(&refused.stderr);
+            assert!(
+                said.contains(&format!("`{other}`")) && said.contains("--match whole"),
+                "{said}"
+            );
+            assert_eq!((refused.status.code(), server.search("*").len()), (Some(2), 6));
+        }
+
+        let with = |word_match| server.cli(&["delete", "--query", query, word_match, "--yes"]);
+        assert_eq!(stdout_of(&with("--match=whole")), "deleted 3 records\n");
+        assert!(server.search("*").iter().all(|it| it["body"].as_str().unwrap().contains(other)));
+        assert_eq!(stdout_of(&with("--match=part")), "deleted 3 records\n");
+    }
+}
+
+#[test]
+fn one_longer_address_among_more_records_than_a_preview_reads_is_refused() {
+    let server = Server::start();
+    let send = |text: &str, count| {
+        let lines = String::from_iter((0..count).map(|n| format!("{n} to {text}\n")));
+        server.post("/api/v1/logs", "text/plain", lines).expect(200);
+    };
+    send("lee@example.com", 110_000);
+    server.flush();
+    send("lee@example.com.au", 1);
+    server.flush();
+    send("Lee@example.com", 110_000);
+    let refusal = delete(&server, &[("q", "lee@example.com")]).expect(400).to_string();
+    assert!(refusal.contains("in 1 of the records") && refusal.contains(".com.au"), "{refusal}");
+}
+
+#[test]
+fn a_preview_and_a_deletion_have_the_same_range() {
+    let server = Server::start();
+    // In this zone it is between 12:00 and 13:00, far from the end of a day.
+    let hour = now() / (3_600_000 * MS) % 24;
+    let zone = format!("ZZZ{}", hour.cast_signed() - 12);
+    let line = |hours: u64| json!({"time": now() - hours * 3_600_000 * MS, "service": "y"});
+    server.send_lines(&[1, 2, 20, 30, 40].map(line));
+    let delete = |since: &str, flag: &str| {
+        let arguments = ["delete", "--query=service:y", "--since", since, flag];
+        run(server.command(&arguments).env("TZ", &zone))
+    };
+
+    for flag in ["--dry-run", "--yes"] {
+        let refused = delete("14:00", flag);
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("still to come"), "{refused:?}");
+        assert_eq!((refused.status.code(), server.search("*").len()), (Some(2), 5));
+    }
+    for since in ["today", "yesterday"] {
+        assert!(stdout_of(&delete(since, "--dry-run")).ends_with("\n2 records would be deleted\n"));
+        assert_eq!(stdout_of(&delete(since, "--yes")), "deleted 2 records\n");
+    }
 }
 
 #[test]
@@ -178,7 +260,7 @@ fn a_bound_that_is_empty_or_not_in_nanoseconds_is_refused() {
             with(name, &(hour_ago / unit).to_string()).expect(400);
         }
     }
-    for name in ["start", "end", "before", "by"] {
+    for name in ["start", "end", "before", "by", "match"] {
         with(name, "").expect(400);
     }
     assert_eq!(with("start", &hour_ago.to_string()).expect(200)["deleted"], 1);

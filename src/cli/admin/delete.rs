@@ -30,8 +30,8 @@ An id deletes the log records and spans that have it themselves, as trace, reque
 format. A 64-bit id also matches the traces that end in it. Other records of the same journey stay.
 
 A condition deletes what `needle grep` finds with it, at any time unless you give a range. A word is
-searched in messages and log lines; `*:word` searches all values. A phrase ignores punctuation, so
-\"lee@example.com\" also matches ann.lee@example.com.
+searched in messages and log lines; `*:word` searches all values. If a word or phrase also matches
+within a longer address, id or path, nothing is deleted until you choose with --match.
 
 Deleted records are hidden from all queries at once and cannot be restored. `needle flush --merge`
 returns when their bytes have left the files.
@@ -39,6 +39,7 @@ returns when their bytes have left the files.
 Examples:
   needle delete 5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22 --yes
   needle delete --query 'service:payments declined' --dry-run
+  needle delete --query '*:lee@example.com' --match whole --dry-run
 
 Exit codes: 0 deleted, 1 no record matches, 2 error, not confirmed, or some records could
 not be read, 3 timed out."
@@ -54,6 +55,11 @@ pub(crate) struct DeleteCommand {
     /// says. Needed only if the two select different records.
     #[arg(long, value_parser = ["origin", "mention"], conflicts_with_all = ["id", "retention"])]
     by: Option<String>,
+    /// Whether lee@example.com matches only as a whole, or also as a part of ann.lee@example.com.
+    /// Needed only if the two select different records.
+    #[arg(long = "match", value_name = "MATCH", value_parser = ["whole", "part"])]
+    #[arg(conflicts_with_all = ["id", "retention"])]
+    word_match: Option<String>,
     /// Confirm a changed retention of the server that would delete stored records.
     #[arg(long, conflicts_with_all = ["since", "until", "at"])]
     retention: bool,
@@ -79,6 +85,7 @@ pub(crate) fn run(command: &DeleteCommand) -> anyhow::Result<ExitStatus> {
     parameters.extend(command.id.clone().map(|id| ("id", id)));
     parameters.extend(command.query.clone().map(|query| ("q", query)));
     parameters.extend(command.by.clone().map(|by| ("by", by)));
+    parameters.extend(command.word_match.clone().map(|word_match| ("match", word_match)));
     if command.dry_run || !command.yes {
         let dry_run = parameters.iter().cloned().chain([("dry_run", true.to_string())]);
         let dry_run = Vec::from_iter(dry_run.chain(client.timeout_parameter()?));
@@ -141,18 +148,9 @@ fn confirm_retention(command: &DeleteCommand, client: &Client) -> anyhow::Result
 }
 
 impl DeleteCommand {
-    /// The time range, which it prints. A script that was written for version 0.2.0 must not delete
-    /// more than it did, so with `--yes` a word such as `today` keeps the bounds of that version.
+    /// The time range, which it prints.
     fn range(&self, now: &ZonedDateTime) -> anyhow::Result<TimeRange> {
-        let meant = self.time.range(now)?;
-        let released = self.time.range_with_days_from_now(now)?;
-        let mut range = meant;
-        if self.yes {
-            range.end = meant.end.min(released.end);
-            range.start =
-                meant.start.max(released.start).map(|it| range.end.map_or(it, |end| it.min(end)));
-        }
-
+        let range = self.time.unambiguous_range(now).context("nothing was deleted")?;
         let bound = |time: Option<Timestamp>, open: &str| {
             time.map_or(open.to_owned(), |time| clock(time, now.time_zone()))
         };
@@ -162,12 +160,6 @@ impl DeleteCommand {
                 "time range: from {start} until {}",
                 bound(range.end, "the last record")
             ));
-        }
-        if range != meant {
-            note(
-                "with --yes, a day in words counts from the present time of day: for whole days, \
-                 write a date, or leave out --yes and confirm",
-            );
         }
         Ok(range)
     }

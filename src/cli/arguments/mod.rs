@@ -265,22 +265,14 @@ impl TimeArguments {
         Ok(range)
     }
 
-    /// The range that version 0.2.0 read, for which `today` was the present time of day.
-    pub(crate) fn range_with_days_from_now(
-        &self,
-        now: &ZonedDateTime,
-    ) -> anyhow::Result<TimeRange> {
-        let moved = |text: &Option<String>| {
-            let days = text.as_deref().and_then(time::days_from_today);
-            days.map(|days| format!("{days:+}d")).or_else(|| text.clone())
-        };
-        let bound =
-            |since, until| TimeArguments { since, until, ..TimeArguments::default() }.range(now);
-        if self.at.is_some() {
-            return TimeArguments { at: moved(&self.at), ..self.clone() }.range(now);
+    /// The range for an action that cannot be undone. It refuses a time that needs a guess.
+    pub(crate) fn unambiguous_range(&self, now: &ZonedDateTime) -> anyhow::Result<TimeRange> {
+        for (flag, text) in [("since", &self.since), ("until", &self.until), ("at", &self.at)] {
+            if let Some(text) = text {
+                time::refuse_ambiguous(text, now).with_context(|| format!("--{flag}"))?;
+            }
         }
-        let start = bound(moved(&self.since), None)?.start;
-        Ok(TimeRange { start, end: bound(None, moved(&self.until))?.end })
+        self.range(now)
     }
 
     /// Whether neither bound is given.

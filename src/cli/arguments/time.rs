@@ -16,12 +16,61 @@ const TIME_FORMS: &str =
 /// Two rules suit logs: a duration is in the past (`15m` is 15 minutes ago), and a clock time or
 /// weekday that is still to come means the previous one.
 pub(crate) fn parse_time(text: &str, now: &ZonedDateTime) -> anyhow::Result<Timestamp> {
+    parse_with(text, now, LaterToday::MeansPrevious)
+}
+
+/// What becomes of a clock time that is still to come today.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LaterToday {
+    MeansPrevious,
+    Refused,
+}
+
+impl LaterToday {
+    fn check(self, time: &ZonedDateTime, now: &ZonedDateTime, text: &str) -> anyhow::Result<()> {
+        if self == LaterToday::Refused && time > now {
+            bail!(
+                "{text} is still to come: name the day, as in 'yesterday 14:00' or 'today 14:00'"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Fails if [`parse_time`] has to choose between two times that `text` may mean.
+pub(super) fn refuse_ambiguous(text: &str, now: &ZonedDateTime) -> anyhow::Result<()> {
+    let text = text.trim();
+    parse_with(text, now, LaterToday::Refused)?;
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    if digits == text.len() && digits < "20261120".len() {
+        bail!("{text} may be a duration, a time of day or a year: write 15m, 14:00 or 2026-01-01");
+    }
+    if (1..=2).contains(&digits) && text[digits..].starts_with('/') {
+        bail!("{text} may begin with the day or the month: write the date as 2026-11-20");
+    }
+    // Central or China, India or Israel or Ireland, Britain or Bangladesh.
+    if ["CST", "IST", "BST"].iter().any(|zone| text.to_ascii_uppercase().ends_with(zone)) {
+        bail!("several zones have the name in {text}: write an offset, as in 14:00+01:00");
+    }
+
+    // Only a local time depends on the zone. A fixed offset keeps it as it is written.
+    let at_offset = |offset| parse_time(text, &now.with_time_zone(TimeZone::fixed(offset)));
+    let time = at_offset(now.offset())?;
+    let is_local = time != at_offset(now.offset().saturating_add(1.second()))?;
+    let written = now.time_zone().to_ambiguous_timestamp(now.offset().to_datetime(time));
+    if is_local && written.is_ambiguous() && days_from_today(text).is_none() {
+        bail!("a change of the clocks repeats or skips {text}: write the date and an offset");
+    }
+    Ok(())
+}
+
+fn parse_with(text: &str, now: &ZonedDateTime, later: LaterToday) -> anyhow::Result<Timestamp> {
     let text = text.trim();
     match text.to_ascii_lowercase().as_str() {
         "" => bail!("the time is missing: try {TIME_FORMS}"),
         "now" => return Ok(now.timestamp()),
-        "noon" => return parse_time("12:00", now),
-        "midnight" => return parse_time("00:00", now),
+        "noon" => return parse_with("12:00", now, later),
+        "midnight" => return parse_with("00:00", now, later),
         _ => {}
     }
     // As in journalctl (systemd.time(7), "Parsing Timestamps").
@@ -51,13 +100,15 @@ pub(crate) fn parse_time(text: &str, now: &ZonedDateTime) -> anyhow::Result<Time
     // jiff would drop the offset of `06:43:27+05:00`.
     let clock = text.parse::<Time>().ok().filter(|_| !text.contains(['+', '-', '[']));
     if let Some(time) = clock.or_else(|| twelve_hour_clock(text)) {
-        return last_one(now.with().time(time).build()?, now, 1.day());
+        let zoned = now.with().time(time).build()?;
+        later.check(&zoned, now, text)?;
+        return last_one(zoned, now, 1.day());
     }
-    in_words(text, now)
+    in_words(text, now, later)
 }
 
 /// The day that `today`, `yesterday` or `tomorrow` names, if at most `UTC` follows it.
-pub(super) fn days_from_today(text: &str) -> Option<i32> {
+fn days_from_today(text: &str) -> Option<i32> {
     match text.trim().to_ascii_lowercase().trim_end_matches(" utc") {
         "yesterday" => Some(-1),
         "today" => Some(0),
@@ -140,7 +191,7 @@ fn exact(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     local.to_zoned_datetime(now.time_zone().clone()).ok().map(|zoned| zoned.timestamp())
 }
 
-fn in_words(text: &str, now: &ZonedDateTime) -> anyhow::Result<Timestamp> {
+fn in_words(text: &str, now: &ZonedDateTime, later: LaterToday) -> anyhow::Result<Timestamp> {
     let unknown = || format!("can't read {text:?} as a time: try {TIME_FORMS}");
     if is_clock_with_unit(text) {
         bail!(unknown());
@@ -156,10 +207,14 @@ fn in_words(text: &str, now: &ZonedDateTime) -> anyhow::Result<Timestamp> {
         .to_ascii_lowercase();
     let weekdays = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
     if first.len() >= 3 && weekdays.iter().any(|day| day.starts_with(&first)) {
+        if zoned.date() == now.date() {
+            later.check(&zoned, now, text)?;
+        }
         return last_one(zoned, now, 7.days());
     }
     let after_hour = text.trim_start_matches(|c: char| c.is_ascii_digit());
     if after_hour.starts_with(':') && text.matches('-').count() < 2 {
+        later.check(&zoned, now, text)?;
         return last_one(zoned, now, 1.day());
     }
     Ok(zoned.timestamp())
@@ -289,6 +344,30 @@ mod tests {
     fn an_unreadable_time_is_refused_with_examples() {
         for text in ["", "soon", "25:99", "2026-13-40", "1:30h", "13pm", "25:00:00"] {
             assert!(utc(text).contains("try 15m"), "{text}: {}", utc(text));
+        }
+    }
+
+    #[test]
+    fn a_time_that_needs_a_guess_is_ambiguous() {
+        for (text, reason) in [
+            ("09:32", "still to come"),
+            ("2pm", "still to come"),
+            ("noon", "still to come"),
+            ("08:32Z", "still to come"),
+            ("friday 10:00", "still to come"),
+            ("09", "may be a duration"),
+            ("2013", "may be a duration"),
+            ("11/10/2026", "the day or the month"),
+            ("2026-11-19 14:00 CST", "several zones"),
+            ("2026-10-25 02:30", "change of the clocks"),
+            ("29 Mar 2026 02:30", "change of the clocks"),
+        ] {
+            let error = refuse_ambiguous(text, &now()).expect_err(text).to_string();
+            assert!(error.contains(reason), "{text}: {error}");
+        }
+        let clear = ["09:30", "15m", "26d7h", "today", "tomorrow", "today 14:00", "monday"];
+        for text in clear.into_iter().chain(["2026-10-25T02:30+01:00", "@1792888200", "now"]) {
+            refuse_ambiguous(text, &now()).expect(text);
         }
     }
 
