@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use needle_storage::model::Tenant;
 use serde::{Deserialize, Deserializer, Serialize};
 use url::{Position, Url};
 
@@ -24,6 +25,8 @@ pub(crate) struct AlertSettings {
     /// In a cluster, another node takes over the rules after the node that evaluates them was
     /// silent for this long.
     pub(crate) lease_ms: u64,
+    /// The tenants whose alerts the Alertmanagers get. `"*"` stands for all.
+    pub(crate) alertmanager_tenants: Vec<String>,
     /// The receivers beside Alertmanager, by name.
     pub(crate) webhooks: BTreeMap<String, Webhook>,
 }
@@ -34,6 +37,7 @@ impl Default for AlertSettings {
             timeout_ms: 60_000,
             concurrent_rules_max: 4,
             lease_ms: 15_000,
+            alertmanager_tenants: default_tenants(),
             webhooks: BTreeMap::new(),
         }
     }
@@ -48,6 +52,12 @@ pub(crate) struct Webhook {
     format: MessageFormat,
     #[serde(default)]
     headers: BTreeMap<String, String>,
+    #[serde(default = "default_tenants")]
+    tenants: Vec<String>,
+}
+
+fn default_tenants() -> Vec<String> {
+    vec![Tenant::default().as_str().to_owned()]
 }
 
 /// The form of the requests to a receiver.
@@ -69,6 +79,14 @@ pub(crate) struct Destination {
     pub(crate) url: Url,
     pub(crate) format: MessageFormat,
     pub(crate) headers: HeaderMap,
+    /// Whose alerts it gets; none for all. Labels and samples have the text of their logs.
+    tenants: Option<Vec<Tenant>>,
+}
+
+impl Destination {
+    pub(crate) fn serves(&self, tenant: &Tenant) -> bool {
+        self.tenants.as_ref().is_none_or(|tenants| tenants.contains(tenant))
+    }
 }
 
 impl AlertSettings {
@@ -92,8 +110,9 @@ impl Settings {
     pub(crate) fn destinations(&self) -> Result<Vec<Destination>, ConfigError> {
         let given = self.alertmanager.iter().filter(|text| !text.trim().is_empty());
         let webhooks = self.alerts.webhooks.iter().map(|(name, it)| it.destination(name));
+        let tenants = tenants("alerts.alertmanager_tenants", &self.alerts.alertmanager_tenants)?;
         let mut all = BTreeMap::new();
-        for destination in given.map(|text| alertmanager(text)).chain(webhooks) {
+        for destination in given.map(|text| alertmanager(text, tenants.clone())).chain(webhooks) {
             let destination = destination?;
             if let Some(Destination { name, .. }) =
                 all.insert(destination.name.clone(), destination)
@@ -175,16 +194,33 @@ impl Webhook {
             url: http_url(&format!("{key}.url"), &self.url, "https://hooks.example/needle")?,
             format: self.format,
             headers: self.headers.iter().map(header).collect::<Result<_, _>>()?,
+            tenants: tenants(&format!("{key}.tenants"), &self.tenants)?,
         })
     }
 }
 
-fn alertmanager(text: &str) -> Result<Destination, ConfigError> {
+/// Parses the tenants of a receiver; none for all.
+fn tenants(key: &str, names: &[String]) -> Result<Option<Vec<Tenant>>, ConfigError> {
+    if names.iter().any(|name| name == "*") {
+        return Ok(None);
+    }
+    let tenant =
+        |name: &String| Tenant::new(name).map_err(|it| ConfigError(format!("{key}: {it}")));
+    names.iter().map(tenant).collect::<Result<_, _>>().map(Some)
+}
+
+fn alertmanager(text: &str, tenants: Option<Vec<Tenant>>) -> Result<Destination, ConfigError> {
     let mut url = http_url("--alertmanager", text, "http://alertmanager:9093")?;
     let prefix = url.path().trim_end_matches('/').trim_end_matches(ALERTS_PATH).to_owned();
     let name = format!("Alertmanager {}{prefix}", &url[Position::BeforeHost..Position::AfterPort]);
     url.set_path(&format!("{prefix}{ALERTS_PATH}"));
-    Ok(Destination { name, url, format: MessageFormat::Alertmanager, headers: HeaderMap::new() })
+    Ok(Destination {
+        name,
+        url,
+        format: MessageFormat::Alertmanager,
+        headers: HeaderMap::new(),
+        tenants,
+    })
 }
 
 /// The error does not quote the text, which may have a secret.
@@ -214,11 +250,11 @@ mod tests {
     #[test]
     fn the_address_of_an_alertmanager_may_have_a_prefix_and_the_route() {
         for text in ["http://u:p@am:9093/x", "http://u:p@am:9093/x/api/v2/alerts/"] {
-            let Destination { name, url, .. } = alertmanager(text).unwrap();
+            let Destination { name, url, .. } = alertmanager(text, None).unwrap();
             assert_eq!(name, "Alertmanager am:9093/x");
             assert_eq!(url.as_str(), "http://u:p@am:9093/x/api/v2/alerts");
         }
-        assert!(alertmanager("am:9093").unwrap_err().0.contains("http://alertmanager:9093"));
+        assert!(alertmanager("am:9093", None).unwrap_err().0.contains("http://alertmanager:9093"));
     }
 
     #[test]

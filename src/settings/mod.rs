@@ -172,8 +172,8 @@ pub(crate) struct Settings {
     /// The file with alert rules. It is reloaded when it changes. Example:
     /// `"/etc/needle/rules.toml"`.
     pub(crate) alert_rules: Option<PathBuf>,
-    /// The Alertmanagers that get all alerts. An address may have a user and a password. Example:
-    /// `["http://alertmanager.example:9093"]`.
+    /// The Alertmanagers that get the alerts of `alerts.alertmanager_tenants`. An address may have
+    /// a user and a password. Example: `["http://alertmanager.example:9093"]`.
     #[serde(deserialize_with = "alerts::one_or_many")]
     pub(crate) alertmanager: Vec<String>,
     /// The phrase that allows remote connections without tokens or TLS. Use it only behind a proxy
@@ -199,8 +199,9 @@ pub(crate) struct Settings {
     pub(crate) web: WebSettings,
     /// The columns and links of the browser UI.
     pub(crate) ui: needle_web::UiSettings,
-    /// How alert rules are evaluated. Each table `[alerts.webhooks.NAME]` is a receiver of all
-    /// alerts, with a `url`, a `format` (`json` or `slack`) and further `headers`.
+    /// How alert rules are evaluated. Each table `[alerts.webhooks.NAME]` is a receiver, with a
+    /// `url`, a `format` (`json` or `slack`), further `headers`, and the `tenants` whose alerts it
+    /// gets (`default` unless set, `"*"` for all).
     pub(crate) alerts: AlertSettings,
     /// What tokens and users may do.
     pub(crate) access: AccessSettings,

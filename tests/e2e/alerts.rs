@@ -350,3 +350,39 @@ fn a_receiver_by_https_needs_a_ca_of_the_system_and_a_broken_one_does_no_harm() 
     let _server = firing_server(&url, &format!("{broken}{}", root_of(&authority)));
     authority.wait_for_record(&receiver);
 }
+
+#[test]
+fn a_receiver_gets_only_the_alerts_of_its_tenants() {
+    let hook = Webhook::start();
+    let url = &hook.url;
+    let (_folder, server) = crate::otlp::configured(&format!(
+        "alertmanager = '{url}'\n[alerts.webhooks]\nplain = {{ url = '{url}/plain' }}\n\
+         chat = {{ url = '{url}/chat', format = 'slack' }}\n\
+         hr = {{ url = '{url}/hr', tenants = ['hr'] }}\n\
+         all = {{ url = '{url}/all', tenants = ['*'] }}\n"
+    ));
+    let fire = |tenant: &str| {
+        let token = crate::guard::token(&server, "admin", tenant);
+        let line = json!({"level": "error", "msg": format!("secret-of-{tenant}")});
+        crate::guard::send(&server, &token, &line).expect(200);
+        let rule = json!({"name": "e", "query": "level:error | count() by body", "every": "1s"});
+        let request = ureq::put(format!("{}/api/v1/alerts/rules/e", server.url()));
+        request.header("authorization", format!("Bearer {token}")).send_json(rule).unwrap();
+        let rules = crate::guard::as_caller(&server, "GET", "/api/v1/alerts/rules", &token);
+        rules.expect(200)["receivers"].take()
+    };
+    let has_text = |path: &str, count: usize| {
+        let requests = hook.requests(path, count);
+        let bodies = String::from_iter(requests.iter().map(|it| it.body.to_string()));
+        ["hr", "default"].map(|tenant| bodies.contains(&format!("secret-of-{tenant}")))
+    };
+
+    assert_eq!(fire("hr"), json!(["all", "hr"]));
+    assert_eq!([has_text("/hr", 1), has_text("/all", 1)], [[true, false]; 2]);
+    assert_eq!(fire("default").as_array().unwrap().len(), 4);
+    for path in ["/plain", "/chat", "/api/v2/alerts"] {
+        assert_eq!(has_text(path, 1), [false, true], "{path}");
+    }
+    poll("both alerts", || (has_text("/all", 2) == [true, true]).then_some(()));
+    assert_eq!(has_text("/hr", 1), [true, false]);
+}

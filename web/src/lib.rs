@@ -24,7 +24,7 @@ pub use error::deny;
 pub use identity::{AUDIT_TARGET, AuditEvent, Identity, Role};
 pub use metrics::WebMetrics;
 pub use settings::{ServedFiles, SettingsError, WebSettings};
-pub use state::Web;
+pub use state::{ReceiverNames, Web};
 pub use status::{
     DiskSpace, Listener, Protocol, RefusedSender, Retention, StatusAnswer, StatusSource,
 };

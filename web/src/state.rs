@@ -29,6 +29,9 @@ use crate::settings::WebSettings;
 use crate::status::{StatusAnswer, StatusSource};
 use crate::ui_settings::UiSettings;
 
+/// Names those who get the alerts of a tenant.
+pub type ReceiverNames = Arc<dyn Fn(&Tenant) -> Vec<String> + Send + Sync>;
+
 /// The HTTP API and the UI. Clones share their state.
 #[derive(Clone)]
 pub struct Web {
@@ -43,8 +46,7 @@ pub struct Web {
     documents: Documents,
     ui_settings: Arc<UiSettings>,
     alerts: AlertStore,
-    /// The names of those who get alerts.
-    receivers: Arc<[String]>,
+    receivers: ReceiverNames,
     external_url: Arc<str>,
     status: StatusSource,
     pub(super) has_queries: bool,
@@ -111,7 +113,7 @@ impl Web {
             documents: Documents::default(),
             ui_settings: Arc::default(),
             alerts: AlertStore::default(),
-            receivers: Arc::default(),
+            receivers: Arc::new(|_| Vec::new()),
             external_url: Arc::default(),
             status,
             has_queries: true,
@@ -186,8 +188,8 @@ impl Web {
 
     /// Keeps rules there, and reads their alerts. `receivers` names those who get them.
     #[must_use]
-    pub fn with_alerts(self, alerts: AlertStore, receivers: Vec<String>) -> Web {
-        Web { alerts, receivers: receivers.into(), ..self }
+    pub fn with_alerts(self, alerts: AlertStore, receivers: ReceiverNames) -> Web {
+        Web { alerts, receivers, ..self }
     }
 
     /// Begins the links for assistants with this address, which has no `/` at its end. The page of
@@ -326,8 +328,8 @@ impl Web {
         &self.alerts
     }
 
-    pub(crate) fn receivers(&self) -> &[String] {
-        &self.receivers
+    pub(crate) fn receivers(&self, tenant: &Tenant) -> Vec<String> {
+        (self.receivers)(tenant)
     }
 
     pub(crate) fn external_url(&self) -> &str {

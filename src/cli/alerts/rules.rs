@@ -36,7 +36,9 @@ pub(super) fn run(command: &RulesCommand) -> anyhow::Result<ExitStatus> {
     if rules.is_empty() && answer.problems.is_empty() {
         output.note(super::NO_RULES);
     } else if !rules.is_empty() && answer.receivers.is_empty() {
-        output.note("alerts are sent nowhere: the server has no --alertmanager and no webhook");
+        output.note(
+            "alerts are sent nowhere: the server has no Alertmanager or webhook for this tenant",
+        );
     }
     Ok(super::found(!rules.is_empty()))
 }

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use needle_query::{AlertStore, QueryEngine, Rule, RuleId, RuleState, SharedCauses, blocking};
 use needle_storage::Store;
+use needle_web::ReceiverNames;
 use prometheus_client::registry::Registry;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
@@ -63,7 +64,6 @@ impl AlertJob {
             engine: engine.clone(),
             store: AlertStore::new(store.metadata()),
             roles: settings.named_roles()?.of_readers(),
-            receiver_names: receivers.iter().map(|it| it.destination.name.clone()).collect(),
             receivers,
             external_url: external_url.to_owned(),
             timeout: Duration::from_millis(settings.alerts.timeout_ms),
@@ -83,9 +83,10 @@ impl AlertJob {
         self.shared.store.clone()
     }
 
-    /// The names of the Alertmanagers and webhooks.
-    pub(crate) fn receiver_names(&self) -> Vec<String> {
-        self.shared.receiver_names.iter().cloned().collect()
+    /// Names the Alertmanagers and webhooks that get the alerts of a tenant.
+    pub(crate) fn receiver_names(&self) -> ReceiverNames {
+        let shared = self.shared.clone();
+        Arc::new(move |tenant| Vec::from_iter(shared.receiver_names(tenant)))
     }
 
     /// Runs the job from the time at which `ready` completes.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use needle_query::model::UnixNanos;
+use needle_query::model::{Tenant, UnixNanos};
 use needle_query::{
     Alert, AlertStore, Evaluation, Labels, QueryEngine, Rule, RuleSource, RuleState, SharedCauses,
 };
@@ -37,7 +37,6 @@ pub(super) struct Shared {
     pub(super) store: AlertStore,
     pub(super) roles: Vec<Role>,
     pub(super) receivers: Vec<Receiver>,
-    pub(super) receiver_names: BTreeSet<String>,
     pub(super) external_url: String,
     pub(super) timeout: Duration,
     pub(super) evaluations: Semaphore,
@@ -50,6 +49,17 @@ pub(super) struct Shared {
     pub(super) metrics: AlertMetrics,
 }
 
+impl Shared {
+    /// The receivers that may get the alerts of a tenant.
+    fn receivers_for(&self, tenant: &Tenant) -> impl Iterator<Item = &Receiver> {
+        self.receivers.iter().filter(move |receiver| receiver.destination.serves(tenant))
+    }
+
+    pub(super) fn receiver_names(&self, tenant: &Tenant) -> BTreeSet<String> {
+        self.receivers_for(tenant).map(|receiver| receiver.destination.name.clone()).collect()
+    }
+}
+
 /// The fingerprints and the ends of alerts.
 type Refused = BTreeSet<(String, Option<UnixNanos>)>;
 
@@ -57,6 +67,8 @@ struct RuleTask {
     shared: Arc<Shared>,
     /// Its name in the server log.
     name: String,
+    /// The receivers of its tenant.
+    receiver_names: BTreeSet<String>,
     state: watch::Sender<RuleState>,
     /// The time of the last evaluation for which a save has ended.
     saved: watch::Sender<Option<UnixNanos>>,
@@ -74,7 +86,9 @@ pub(super) async fn run(
     state: RuleState,
     rule: watch::Receiver<Option<Arc<Rule>>>,
 ) {
+    let tenant = state.id.tenant.clone();
     let task = RuleTask {
+        receiver_names: shared.receiver_names(&tenant),
         shared,
         name: format!("rule {:?} of tenant {}", state.id.name, state.id.tenant.as_str()),
         state: watch::Sender::new(state),
@@ -82,8 +96,16 @@ pub(super) async fn run(
         news: watch::Sender::new(()),
         erased_labels: Mutex::default(),
     };
+    if task.receiver_names.is_empty() && !task.shared.receivers.is_empty() {
+        tracing::warn!(
+            "the alerts of {} are sent nowhere: add the tenant to the `tenants` of a webhook, or \
+             to alerts.alertmanager_tenants",
+            task.name
+        );
+    }
     let done = task.shared.shutdown.child_token();
-    let deliveries = task.shared.receivers.iter().map(|to| task.deliver(to, task.news.subscribe()));
+    let receivers = task.shared.receivers_for(&tenant);
+    let deliveries = receivers.map(|to| task.deliver(to, task.news.subscribe()));
     let deliveries = done.run_until_cancelled(futures::future::join_all(deliveries));
     let following = async {
         let is_removed = done.run_until_cancelled(task.follow(rule)).await.is_some();
@@ -126,7 +148,7 @@ impl RuleTask {
             self.lease_is_checked().await;
             let time = due.max(rule.last_until(UnixNanos::now())).min(UnixNanos::now());
             let alerts = self.state.borrow().alerts.clone();
-            let Shared { engine, metrics, receiver_names, .. } = &*self.shared;
+            let Shared { engine, metrics, .. } = &*self.shared;
             let epoch = engine.deletion_epoch();
             let mut evaluation = self.evaluate(rule, &alerts, time, turn).await;
             if engine.deletion_epoch() != epoch {
@@ -139,7 +161,7 @@ impl RuleTask {
             due = retry.into_iter().fold(rule.next_after(time), UnixNanos::min);
             self.change(|state| {
                 let before = state.problem.take();
-                state.advance(rule, evaluation, receiver_names);
+                state.advance(rule, evaluation, &self.receiver_names);
                 if let (None, Some(problem)) = (before, &state.problem) {
                     tracing::warn!("{} cannot be evaluated: {problem}", self.name);
                 }
@@ -184,7 +206,7 @@ impl RuleTask {
         let mut states = self.state.subscribe();
         // Each round also drops the ends that were offered for too long.
         loop {
-            self.change(|state| state.remove(UnixNanos::now(), &self.shared.receiver_names)).await;
+            self.change(|state| state.remove(UnixNanos::now(), &self.receiver_names)).await;
             if timeout(REPEAT, states.wait_for(is_sent)).await.is_ok() {
                 break;
             }
@@ -201,7 +223,7 @@ impl RuleTask {
         self.lease_is_checked().await;
         self.state.send_modify(|state| {
             change(state);
-            state.trim(UnixNanos::now(), &self.shared.receiver_names);
+            state.trim(UnixNanos::now(), &self.receiver_names);
         });
         let (time, mut saved) = (self.state.borrow().evaluated, self.saved.subscribe());
         drop(timeout(SAVE_WAIT, saved.wait_for(|saved| *saved == time)).await);

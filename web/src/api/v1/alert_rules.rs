@@ -76,6 +76,7 @@ pub(crate) async fn list(
     CurrentTenant(tenant): CurrentTenant,
     _: Parameters<NoParameters>,
 ) -> Result<Response, ApiError> {
+    let receivers = web.receivers(&tenant);
     let list = rules_of(&web, tenant).await?;
     let status = |query::ListedRule { rule, source, state }| {
         let firing = state.alerts.iter().filter(|alert| alert.is_firing()).count();
@@ -92,7 +93,7 @@ pub(crate) async fn list(
     Ok(response::json(move || AlertRulesAnswer {
         problems: problems(&list),
         rules: list.rules.into_iter().map(status).collect(),
-        receivers: web.receivers().to_vec(),
+        receivers,
         can_change: web.changeable_rules().is_some(),
     })
     .await)

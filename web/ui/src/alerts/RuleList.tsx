@@ -60,7 +60,7 @@ export function Receivers({ receivers }: { receivers: readonly string[] }) {
     <Notice tone="info">
       Alerts are only listed here and sent nowhere. To send them, start needle with{" "}
       <code className="whitespace-nowrap">--alertmanager URL</code>, or add a webhook to its
-      settings.
+      settings. A receiver gets only the alerts of the tenants that it names there.
     </Notice>
   );
 }
