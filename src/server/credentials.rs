@@ -32,6 +32,8 @@ pub(super) enum Refusal {
     Invalid(InvalidToken),
     /// The cluster requires tokens, and its catalog has none.
     TokensLost,
+    /// The token file was deleted while the server ran.
+    TokensDeleted,
     /// The server cannot tell at the moment.
     Unavailable,
 }
@@ -209,6 +211,9 @@ impl Credentials {
         match self.tokens.admission() {
             Admission::Open | Admission::ByToken => of_request,
             Admission::TokensLost => Refusal::TokensLost,
+            // The token folder and the sign-in still admit clients.
+            Admission::TokensDeleted if self.is_closed_by_settings() => of_request,
+            Admission::TokensDeleted => Refusal::TokensDeleted,
             Admission::Unknown => Refusal::Unavailable,
         }
     }

@@ -45,7 +45,7 @@ metrics! {
         refused: Family<Reason, Counter> = "needle_auth_refused_requests",
         /// 1: other machines can connect without a token or without encryption.
         pub(crate) insecure: Gauge = "needle_insecure",
-        /// 0: the token file cannot be read, and the tokens that were read before are in use.
+        /// 0: the token file is gone, or cannot be read and its earlier tokens are in use.
         pub(crate) token_file_readable: Gauge = "needle_auth_tokens_in_order",
     }
 }

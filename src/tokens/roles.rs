@@ -1,6 +1,6 @@
 //! Defines what clients may do: named roles, and the sum of several.
 
-use needle_query::{Query, RecordFilter};
+use needle_query::{Query, RecordFilter, misreading};
 use needle_storage::model::Tenant;
 use needle_web::{AuditEvent, Identity, Role};
 use serde::{Deserialize, Serialize};
@@ -50,7 +50,7 @@ impl Grant {
             return Err("only a reader can have a filter: use the scope read".to_owned());
         }
         let tenant = tenant.map(Tenant::new).transpose().map_err(|error| error.to_string())?;
-        let filter = filter.map(Query::parse_reader_filter).transpose()?;
+        let filter = filter.map(parse_filter).transpose()?;
         Ok(Grant {
             role: None,
             tenant: tenant.unwrap_or_default(),
@@ -62,6 +62,13 @@ impl Grant {
     pub(crate) fn reads(&self) -> bool {
         self.scopes.iter().any(|scope| scope.allows(TokenScope::Read))
     }
+}
+
+/// Parses a filter. One that is only partly understood could show what it is meant to hide.
+fn parse_filter(text: &str) -> Result<RecordFilter, String> {
+    let filter = Query::parse_reader_filter(text)?;
+    let query = Query::parse(filter.text()).map_err(|error| error.to_string())?;
+    misreading(&query).map_or(Ok(filter), Err)
 }
 
 /// What a client may do.

@@ -32,6 +32,8 @@ pub(crate) enum Admission {
     ByToken,
     /// Nobody: the cluster requires tokens, and its catalog has none.
     TokensLost,
+    /// Nobody: the token file of the data folder was deleted while the server ran.
+    TokensDeleted,
     /// Nobody, until the server can read whether tokens are required.
     Unknown,
 }
@@ -62,6 +64,8 @@ struct Facts {
     own: Option<Arc<TokenList>>,
     /// Whether the token file or its record was ever seen.
     is_required: bool,
+    /// Whether the token file of a node's own data folder was ever seen.
+    had_own: bool,
     /// Whether a file is there that cannot be used.
     is_unreadable: bool,
     /// The ids that the catalog or the record ever showed as revoked; empty on one machine.
@@ -120,9 +124,11 @@ impl TokenSources {
     fn admission(&self, facts: &Facts) -> Admission {
         match facts {
             Facts { stored: Some(_), .. } => Admission::ByToken,
-            Facts { is_required: true, .. } => Admission::TokensLost,
+            Facts { is_required: true, .. } if self.is_of_cluster() => Admission::TokensLost,
+            Facts { is_required: true, .. } => Admission::TokensDeleted,
             Facts { record_read: None, .. } if self.is_of_cluster() => Admission::Unknown,
             Facts { own: Some(_), .. } => Admission::ByToken,
+            Facts { had_own: true, .. } => Admission::TokensDeleted,
             Facts { is_unreadable: true, .. } => Admission::Unknown,
             _ => Admission::Open,
         }
@@ -165,7 +171,11 @@ impl TokenSources {
             (facts.stored.clone(), facts.own.clone(), facts.is_required)
         };
         let deleted = |file: &TokenFile| {
-            format!("{} was deleted: its tokens stay valid until the next start", file.place())
+            format!(
+                "{} was deleted, so its tokens are refused: create new ones with `needle token \
+                 create`, or restart the server to go on without",
+                file.place()
+            )
         };
         match (self.file.reread(known.clone())?, &self.cluster) {
             (Some(list), _) if known.is_some_and(|known| Arc::ptr_eq(&known, &list)) => Ok(None),
@@ -180,20 +190,22 @@ impl TokenSources {
                 facts.revision += 1;
                 Ok(None)
             }
-            // Some editors remove a file before they write it again.
-            (None, None) => Ok(was_required.then(|| deleted(&self.file))),
-            (None, Some(_)) if was_required => {
+            (None, cluster) if was_required => {
                 let mut facts = self.facts.lock();
                 facts.revision += u64::from(facts.stored.take().is_some());
-                Ok(Some(LOST.to_owned()))
+                Ok(Some(if cluster.is_some() { LOST.to_owned() } else { deleted(&self.file) }))
             }
+            (None, None) => Ok(None),
             (None, Some(ClusterTokens { own_file, .. })) => {
                 let Some(list) = own_file.reread(own.clone())? else {
-                    return Ok(own.map(|_| deleted(own_file)));
+                    let mut facts = self.facts.lock();
+                    facts.revision += u64::from(facts.own.take().is_some());
+                    return Ok(facts.had_own.then(|| deleted(own_file)));
                 };
                 let mut facts = self.facts.lock();
                 facts.revision += u64::from(!own.is_some_and(|own| Arc::ptr_eq(&own, &list)));
                 facts.own = Some(list);
+                facts.had_own = true;
                 Ok(None)
             }
         }

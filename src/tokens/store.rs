@@ -53,6 +53,8 @@ pub(crate) enum InvalidToken {
     Expired,
     /// The settings have none of its roles.
     NoRole,
+    /// Its filter is not valid.
+    BadFilter,
     /// The session of a `needle login` is over.
     SignedOut,
 }
@@ -160,7 +162,7 @@ impl TokenStore {
             }
             previous.values().for_each(|gone| gone.ended.cancel());
             (known.revision, known.admission) = (revision, admission);
-            if matches!(admission, Admission::ByToken | Admission::TokensLost) {
+            if !matches!(admission, Admission::Open | Admission::Unknown) {
                 self.anonymous_ended.cancel();
             }
         }
@@ -211,7 +213,7 @@ impl StoredToken {
             return Err(InvalidToken::Expired);
         }
         let has_roles = !self.entry.roles.is_empty();
-        let refusal = if has_roles { InvalidToken::NoRole } else { InvalidToken::Wrong };
+        let refusal = if has_roles { InvalidToken::NoRole } else { InvalidToken::BadFilter };
         let rights = self.rights.clone().ok_or(refusal)?;
         let token = Some(self.entry.id.clone());
         Ok(Principal { rights, token, user: None, ended: self.ended.clone() })

@@ -345,16 +345,98 @@ fn a_filter_finds_the_origin_that_a_shipper_states_in_attributes() {
 }
 
 #[test]
-fn a_filter_on_an_unknown_field_gets_a_warning() {
+fn a_filter_that_may_hide_nothing_by_mistake_is_refused() {
     let data = tempfile::tempdir().unwrap();
-    let said = |filter| {
+    let create = |filter| {
         let mut create = needle(&["token", "create", "--scope=read", "--filter", filter, "--data"]);
-        String::from_utf8(run(create.arg(data.path())).stderr).unwrap()
+        let output = run(create.arg(data.path()));
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
     };
-    assert!(said("-servce:pay").contains("did you mean `service`"));
-    let known =
-        "namespace:shop k8s.pod.name:a app:b -level:debug status:500 name:c resource.team:d";
-    assert!(!said(known).contains("warning"), "{}", said(known));
+    for (filter, reason) in [
+        ("-namspace:vault", "did you mean `namespace`"),
+        ("service:a -(tema:b OR level:debug)", "`tema` is an unknown field"),
+        ("team:a OR -team:b", "`team!=VALUE`"),
+        ("-(team!=a)", "unknown field"),
+        ("-has:secret", "unknown field"),
+        ("-resource.k8s.namspace.name:vault", "did you mean"),
+        ("not namespace:vault", "in capitals"),
+        ("-level:debg", "not a level"),
+    ] {
+        let (is_created, said) = create(filter);
+        assert!(!is_created && said.contains(reason), "{filter}: {said}");
+    }
+    assert_eq!(run(needle(&["token", "list", "--data"]).arg(data.path())).status.code(), Some(1));
+
+    for filter in ["servce:pay", "team!=a", "team:* -team:a"] {
+        let (is_created, said) = create(filter);
+        assert!(is_created && said.contains("warning"), "{filter}: {said}");
+    }
+    for known in [
+        "namespace:shop k8s.pod.name:a app:b -level:debug status:500 name:c resource.team:d",
+        "-namespace:a -pod:b -host:c -env:d -version:e -instance:f -container:g -node:h -app:i",
+        "-status:500 status!=404 -path:/a -http.route:b -kubernetes.namespace_name:c -has:error",
+        "-attr.team:a -resource.team:a -secret -body:b -event:c -id:order-1 -kind:span",
+    ] {
+        let (is_created, said) = create(known);
+        assert!(is_created && !said.contains("warning"), "{known}: {said}");
+    }
+
+    let config = data.path().join("needle.toml");
+    for settings in ["[[access.roles]]\nscopes = ['read']", "[[oidc.groups]]\nscope = 'read'"] {
+        let provider = "oidc_issuer = 'http://127.0.0.1'\noidc_client_id = 'needle'";
+        let text = format!("{provider}\n{settings}\nname = 'a'\nfilter = '-namspace:vault'");
+        std::fs::write(&config, text).unwrap();
+        let output = run(needle(&["config", "--config"]).arg(&config));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("`namspace`"), "{output:?}");
+        assert_eq!(output.status.code(), Some(78));
+    }
+}
+
+#[test]
+fn a_stored_token_with_a_mistyped_negation_is_refused_alone() {
+    let mut server = Server::start();
+    let admin = token_with(&server, &["--scope=admin"]);
+    let reader = token_with(&server, &["--scope=read", "--filter=-namespace:vault"]);
+    server.stop();
+    let file = server.data().join("_needle/tokens.toml");
+    let mistyped = std::fs::read_to_string(&file).unwrap().replace("-namespace", "-namspace");
+    std::fs::write(file, mistyped).unwrap();
+    server.start_again();
+
+    let refusal = as_caller(&server, "GET", "/api/v1/search", &reader).expect(401);
+    assert!(refusal.to_string().contains("filter of this token"), "{refusal}");
+    assert!(server.process().stderr().contains("did you mean `namespace`"));
+    as_caller(&server, "GET", "/api/v1/search", &admin).expect(200);
+    stdout_of(&run(needle(&["token", "revoke", &reader, "--data"]).arg(server.data())));
+}
+
+#[test]
+fn a_reset_ends_the_tokens_with_their_sessions_and_tails() {
+    let mut server = Server::start();
+    let token = token_with(&server, &["--scope=admin"]);
+    let headers = [("sec-fetch-site", "same-origin"), ("content-type", "application/json")];
+    let body = json!({"token": token}).to_string();
+    let session = post(&format!("{}/api/v1/session", server.url()), &headers, body.as_bytes());
+    let cookie = session.header("set-cookie").split(';').next().unwrap();
+    let bearer = format!("Bearer {token}");
+    let credentials = [("cookie", cookie), ("authorization", &bearer)];
+    let tails = credentials.map(|(name, value)| {
+        let tail = ureq::get(format!("{}/api/v1/tail", server.url())).header(name, value);
+        tail.call().unwrap().into_body().into_reader()
+    });
+
+    stdout_of(&run(needle(&["token", "reset", "--yes", "--data"]).arg(server.data())));
+    for mut tail in tails {
+        std::io::copy(&mut tail, &mut std::io::sink()).unwrap();
+    }
+    let search = format!("{}/api/v1/search", server.url());
+    for headers in [&credentials[..1], &credentials[1..], &[]] {
+        let refusal = request_with("GET", &search, headers).expect(401);
+        assert!(refusal.to_string().contains("were deleted"), "{refusal}");
+    }
+    server.stop();
+    server.start_again();
+    server.get("/api/v1/search", &[]).expect(200);
 }
 
 #[test]

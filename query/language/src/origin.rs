@@ -2,7 +2,7 @@
 //! what a line mentions.
 
 use needle_model::conventions::{KUBERNETES, KubernetesName};
-use needle_model::origin::{OF_PROCESS, test_of_origin};
+use needle_model::origin::{OF_PROCESS, is_fallback, test_of_origin};
 use needle_model::predicate::{Field, FieldTest, Predicate, RecordFilter};
 
 use super::error::nearest;
@@ -10,9 +10,20 @@ use super::fields::{self, NAMES};
 use super::query::Query;
 
 impl Query {
-    /// Parses the filter of a reader.
+    /// Parses the filter of a reader. It refuses the negation of an unknown field: if the name is
+    /// mistyped, that hides nothing. Stored records do not count, because filters are checked where
+    /// there are none.
     pub fn parse_reader_filter(text: &str) -> Result<RecordFilter, String> {
         let searched = Query::parse_filter(text)?;
+        if let Some(name) = negated_unknown_names(searched.predicate(), false).first() {
+            let meant = meant_name(name).map(|meant| format!(" (did you mean `{meant}`?)"));
+            return Err(format!(
+                "`{name}` is an unknown field{}, so its negation may hide nothing: write \
+                 `{name}!=VALUE`, which also hides records without it, or name its places, as in \
+                 `-attr.KEY:VALUE -resource.KEY:VALUE`",
+                meant.unwrap_or_default()
+            ));
+        }
         let predicate = of_whole_values(searched.predicate());
         Ok(RecordFilter::new(searched.text(), by_origin(&predicate, false)))
     }
@@ -42,13 +53,13 @@ impl Query {
             add_unknown_names(filter.predicate(), &mut names);
         }
         let warning = |name: &String| {
-            let advice = nearest(name, &[&NAMES[..], &place_keys()].concat()).map_or_else(
+            let advice = meant_name(name).map_or_else(
                 || "check with `needle fields` that records have it".to_owned(),
                 |meant| format!("did you mean `{meant}`?"),
             );
             format!(
                 "`{name}` is an unknown field: unless records have such an attribute, it matches \
-                 none, and its negation hides none; {advice}"
+                 none; {advice}"
             )
         };
         names.iter().map(warning).collect()
@@ -60,28 +71,53 @@ fn place_keys() -> Vec<&'static str> {
     of_process.chain(KUBERNETES.into_iter().flat_map(KubernetesName::keys)).collect()
 }
 
+fn meant_name(name: &str) -> Option<&'static str> {
+    nearest(name, &[&NAMES[..], &place_keys()].concat())
+}
+
 fn add_unknown_names(predicate: &Predicate, names: &mut Vec<String>) {
     match predicate {
         Predicate::And(all) | Predicate::Or(all) => {
             all.iter().for_each(|inner| add_unknown_names(inner, names));
         }
         Predicate::Not(inner) => add_unknown_names(inner, names),
-        Predicate::Field { field: Field::Anywhere(keys), .. } => {
-            let name = &keys[0];
-            if !fields::is_known(name)
+        test => {
+            let name = unknown_name(test).filter(|name| !names.contains(name));
+            names.extend(name.cloned());
+        }
+    }
+}
+
+/// The unknown fields whose absence lets a record pass. `team:* -team:vault` has none.
+fn negated_unknown_names(predicate: &Predicate, is_negated: bool) -> Vec<&String> {
+    match predicate {
+        Predicate::And(all) | Predicate::Or(all) => {
+            let names = all.iter().flat_map(|inner| negated_unknown_names(inner, is_negated));
+            let required = if is_negated { Vec::new() } else { predicate.conditions() };
+            let is_required = |name| required.iter().any(|test| unknown_name(test) == Some(name));
+            names.filter(|name| !is_required(*name)).collect()
+        }
+        Predicate::Not(inner) => negated_unknown_names(inner, !is_negated),
+        test => unknown_name(test).filter(|_| is_negated).into_iter().collect(),
+    }
+}
+
+/// The name of a test's field, if needle does not know it.
+fn unknown_name(test: &Predicate) -> Option<&String> {
+    match test {
+        Predicate::Field { field: Field::Anywhere(keys), .. } => Some(&keys[0]).filter(|name| {
+            !fields::is_known(name)
                 && !fields::has_other_meaning(name)
                 && !place_keys().contains(&name.as_str())
-                && !names.contains(name)
-            {
-                names.push(name.clone());
-            }
+        }),
+        Predicate::Field { field: field @ Field::Resource(keys), .. } if !is_fallback(field) => {
+            let is_mistyped = |key: &&String| {
+                let places = place_keys();
+                !places.contains(&key.as_str()) && nearest(key, &places).is_some()
+            };
+            Some(&keys[0]).filter(is_mistyped)
         }
-        Predicate::Field { field: Field::Resource(keys), .. }
-            if nearest(&keys[0], &place_keys()).is_some_and(|meant| meant != keys[0]) =>
-        {
-            names.push(keys[0].clone());
-        }
-        _ => {}
+        _ => None,
     }
 }
 

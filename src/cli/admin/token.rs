@@ -91,7 +91,7 @@ struct RevokeCommand {
     folder: FolderArguments,
 }
 
-/// Delete all tokens; after a restart the server accepts requests without one
+/// Delete all tokens at once; after a restart the server accepts requests without one
 #[derive(Debug, Args)]
 struct ResetCommand {
     /// Confirm that everybody who reaches the server may read, send and delete records.
@@ -305,14 +305,15 @@ fn reset(command: &ResetCommand) -> anyhow::Result<ExitStatus> {
     audit(&file, "token.reset", None);
     let allowed = access.as_ref().map_or(Ok(()), ClusterAccess::allow_anonymous);
     allowed.map_err(|error| ConfigError(error.to_string()))?;
-    let effect = match settings.requires_credentials() {
-        true => "to refuse them; the token folder or sign-in still applies",
-        false => "to accept requests without a token",
+    let servers = if access.is_some() { "all nodes" } else { "the server" };
+    let next = if settings.requires_credentials() {
+        "the token folder or sign-in still applies".to_owned()
+    } else {
+        format!("restart {servers} to accept requests without a token")
     };
     note(&format!(
-        "the tokens of {} are deleted: restart {} {effect}",
-        file.place(),
-        if access.is_some() { "all nodes" } else { "the server" }
+        "the tokens of {} are deleted (takes effect within a second): {next}",
+        file.place()
     ));
     Ok(ExitStatus::Found)
 }

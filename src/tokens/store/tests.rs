@@ -124,11 +124,8 @@ fn a_missing_or_damaged_file_does_not_open_the_server() {
         "a server does not start with it"
     );
     std::fs::remove_file(folder.file.place()).unwrap();
-    assert!(
-        !reload(&store)
-            && store.admission() == Admission::ByToken
-            && store.authenticate(token.reveal()).is_ok()
-    );
+    assert!(!reload(&store) && store.anonymous().is_none());
+    assert_eq!(store.authenticate(token.reveal()).unwrap_err(), InvalidToken::Wrong);
     let second = folder.create(TokenScope::Read, None);
     assert!(reload(&store) && store.authenticate(second.reveal()).is_ok());
     assert_eq!(store.authenticate(token.reveal()).unwrap_err(), InvalidToken::Wrong);
