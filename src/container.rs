@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 /// The files by which Docker and Podman mark a container (podman-run(1), "Description").
-const MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
+const MARKS: [&str; 2] = ["/.dockerenv", PODMAN_MARK];
+pub(crate) const PODMAN_MARK: &str = "/run/.containerenv";
 
 /// Returns a hint if this is the main process of a container, and listens only inside it.
 pub(crate) fn loopback_hint(http: SocketAddr) -> Option<String> {

@@ -29,20 +29,24 @@ use super::cors::{self, AllowedOrigins};
 use super::credentials::{Credentials, Refusal};
 use super::hosts::{self, AllowedHosts};
 use super::metrics::AuthMetrics;
+use super::socket_owner::SocketEnds;
 use crate::tokens::{InvalidToken, Principal, TokenScope};
 
 /// Headers in which a proxy names the original client. No proxy is trusted, so they are removed
 /// before a request reaches a route.
-const PROXY_HEADERS: [&str; 8] = [
+const PROXY_HEADERS: [&str; 6] = [
     "forwarded",
     "x-forwarded-for",
     "x-forwarded-host",
     "x-forwarded-proto",
     "x-forwarded-port",
     "x-real-ip",
-    "x-scope-orgid",
-    "x-tenant",
 ];
+/// Headers in which other servers take the tenant. They are removed too.
+const TENANT_HEADERS: [&str; 2] = ["x-scope-orgid", "x-tenant"];
+
+/// The only route for admins that changes data and destroys none.
+const FLUSH_PATH: &str = "/api/v1/admin/flush";
 
 /// How the listeners can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +106,10 @@ struct Presented {
     /// protection against such a page.
     may_be_anonymous: bool,
 }
+
+/// Marks a request that a proxy has passed on. Its connection says nothing about its client.
+#[derive(Clone)]
+struct Forwarded;
 
 /// The result of authentication, added to each request.
 #[derive(Clone)]
@@ -229,7 +237,10 @@ impl AuthLayer {
                 };
             }
             let reason = match invalid {
-                InvalidToken::Malformed | InvalidToken::Wrong | InvalidToken::NoRole => "wrong",
+                InvalidToken::Malformed
+                | InvalidToken::Wrong
+                | InvalidToken::NoRole
+                | InvalidToken::BadFilter => "wrong",
                 InvalidToken::Revoked => "revoked",
                 InvalidToken::Expired | InvalidToken::SignedOut => "expired",
             };
@@ -255,6 +266,35 @@ impl AuthLayer {
         Err(AuthError { status: StatusCode::FORBIDDEN, reason: "host", message })
     }
 
+    /// Rejects a request without a token that destroys data, unless its user could also delete the
+    /// data folder.
+    async fn reject_other_user(&self, parts: &Parts, needed: TokenScope) -> Result<(), AuthError> {
+        let is_guarded = match needed {
+            TokenScope::Ingest => false,
+            // These replace or delete boards, saved searches and rules. With --insecure-listen, the
+            // browser is on another machine or outside the container.
+            TokenScope::Read => {
+                matches!(parts.method, Method::PUT | Method::DELETE)
+                    && self.shared.exposure.loopback
+            }
+            TokenScope::Admin => !parts.method.is_safe() && parts.uri.path() != FLUSH_PATH,
+        };
+
+        // A client in this process has no connection.
+        let connection = parts.extensions.get::<Option<SocketEnds>>().filter(|_| is_guarded);
+        let Some(ends) = connection.copied() else { return Ok(()) };
+        if let Some(ends) = ends.filter(|_| parts.extensions.get::<Forwarded>().is_none())
+            && needle_query::blocking(move || ends.is_own_user_or_root()).await
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "{NOT_OWN_USER}, on its machine and without a proxy: run the command there as that \
+             user (sudo, docker exec), or create a token with `needle token create --scope admin`"
+        );
+        Err(AuthError { status: StatusCode::FORBIDDEN, reason: "other_user", message })
+    }
+
     /// Builds the response to a rejected request.
     fn deny(&self, form: ErrorFormat, refused: AuthError, parts: &Parts) -> Response {
         self.shared.metrics.refused(refused.reason);
@@ -277,8 +317,11 @@ impl AuthLayer {
 }
 
 async fn identify(State(guard): State<AuthLayer>, mut request: Request, next: Next) -> Response {
-    for name in PROXY_HEADERS {
-        request.headers_mut().remove(HeaderName::from_static(name));
+    for name in PROXY_HEADERS.into_iter().chain(TENANT_HEADERS) {
+        let removed = request.headers_mut().remove(HeaderName::from_static(name));
+        if removed.is_some() && PROXY_HEADERS.contains(&name) {
+            request.extensions_mut().insert(Forwarded);
+        }
     }
     let presented = guard.presented(&request);
     let identified = AuthResult(guard.identify(presented).await);
@@ -315,11 +358,13 @@ async fn required(
         // The authentication layer is missing, which is a bug. The request is rejected.
         None => return guard.deny(form, unauthenticated("unguarded", MISSING), &parts),
     };
-    if caller.token.is_none()
-        && caller.user.is_none()
-        && let Err(refused) = guard.reject_dns_rebinding(&parts, scope)
-    {
-        return guard.deny(form, refused, &parts);
+    if caller.token.is_none() && caller.user.is_none() {
+        if let Err(refused) = guard.reject_dns_rebinding(&parts, scope) {
+            return guard.deny(form, refused, &parts);
+        }
+        if let Err(refused) = guard.reject_other_user(&parts, scope).await {
+            return guard.deny(form, refused, &parts);
+        }
     }
     parts.extensions.insert(caller.rights.tenant.clone());
     parts.extensions.insert(caller.rights.identity.clone());
@@ -348,6 +393,9 @@ async fn required(
     }
 }
 
+/// How the refusal of another user begins.
+pub(crate) const NOT_OWN_USER: &str =
+    "without a token, only root and the user of the server may delete or replace data";
 const MISSING: &str = "a token is required: create one on the server with `needle token create` \
                        and pass it with --token or NEEDLE_TOKEN, or in the header `authorization: \
                        Bearer TOKEN` (exporters: \
@@ -356,6 +404,8 @@ const MISSING: &str = "a token is required: create one on the server with `needl
 const LOST: &str = "this cluster requires tokens, but its catalog has none, perhaps after a repair \
                     or a failover: create new ones with `needle token create` with --store and \
                     --catalog";
+const DELETED: &str = "the tokens of this server were deleted: create one with `needle token \
+                       create`, or restart the server to go on without tokens";
 const UNAVAILABLE: &str = "the server cannot read its tokens or sessions: retry, and see its log \
                            for the cause";
 const NOT_BEARER: &str = "the authorization header is neither `Bearer TOKEN` nor `Basic` with the \
@@ -377,6 +427,10 @@ fn explain(unknown: InvalidToken) -> &'static str {
             "the settings of this server have none of the roles of this token: add them as \
              [[access.roles]], or create a new token"
         }
+        InvalidToken::BadFilter => {
+            "the filter of this token is not valid, and the log of the server says why: create a \
+             new token with `needle token create`"
+        }
         InvalidToken::SignedOut => {
             "you are signed out, or your session is over: run `needle login`"
         }
@@ -392,6 +446,7 @@ fn error_of(refusal: Refusal, invalid: impl FnOnce(InvalidToken) -> AuthError) -
         Refusal::Invalid(token) => invalid(token),
         Refusal::Missing => unauthenticated("missing", MISSING),
         Refusal::TokensLost => unauthenticated("lost", LOST),
+        Refusal::TokensDeleted => unauthenticated("lost", DELETED),
         // Exporters retry after 503, and drop their records after 401.
         Refusal::Unavailable => AuthError {
             status: StatusCode::SERVICE_UNAVAILABLE,

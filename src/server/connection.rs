@@ -30,6 +30,7 @@ use super::limits::{
     CONNECTION_WINDOW_BYTES, ERROR_RESETS_MAX, HEAD_BYTES_MAX, HEADER_BYTES_MAX, HEADERS_MAX,
     PENDING_RESETS_MAX, PING_INTERVAL, STREAM_WINDOW_BYTES, STREAMS_MAX, ServerLimits,
 };
+use super::socket_owner::SocketEnds;
 use super::tls::ServerTls;
 use super::validated_stream::{ValidatedStream, Version};
 
@@ -54,6 +55,7 @@ pub(super) struct Connection {
     pub(super) limits: Arc<ServerLimits>,
     pub(super) external_url: super::external_url::ExternalUrl,
     pub(super) peer: Peer,
+    pub(super) ends: Option<SocketEnds>,
     pub(super) activity: Arc<ConnectionActivity>,
     pub(super) shutdown: CancellationToken,
     pub(super) cut: CancellationToken,
@@ -170,6 +172,7 @@ impl Connection {
             return Ok(too_many_headers().map(|body| TrackedBody::new(body, guard)));
         }
         request.extensions_mut().insert(self.peer);
+        request.extensions_mut().insert(self.ends);
         request.extensions_mut().insert(self.peer.client_address());
         let response = self.router.oneshot(request).await?;
         Ok(response.map(|body| TrackedBody::new(body, guard)))

@@ -22,9 +22,18 @@ pub async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     );
     let cut = CancellationToken::new();
     let external_url = super::ExternalUrl::default();
-    connection::Connection { router, limits, external_url, peer, activity, shutdown, cut }
-        .run(stream)
-        .await;
+    connection::Connection {
+        router,
+        limits,
+        external_url,
+        peer,
+        ends: None,
+        activity,
+        shutdown,
+        cut,
+    }
+    .run(stream)
+    .await;
 }
 
 /// What the server reads in the headers of a request to decide on its access.

@@ -15,6 +15,7 @@ use super::external_url::ExternalUrl;
 use super::idle::ConnectionActivity;
 use super::limits::ServerLimits;
 use super::metrics::{Listener, RejectionLabels, ServerMetrics};
+use super::socket_owner::SocketEnds;
 use super::tls::ServerTls;
 
 /// The pause after a failed `accept` without free file descriptors. Otherwise the loop would fail
@@ -44,11 +45,12 @@ impl ListenerConfig {
         routes: ProtectedRouter,
     ) {
         let router = routes.into_router();
-        let serve = |stream, peer, activity| {
+        let serve = |stream: TcpStream, peer, activity| {
             let ListenerConfig { limits, shutdown, cut, tls, external_url, .. } = self.clone();
             let router = router.clone();
+            let ends = SocketEnds::new(&stream);
             let connection =
-                Connection { router, limits, external_url, peer, activity, shutdown, cut };
+                Connection { router, limits, external_url, peer, ends, activity, shutdown, cut };
             async move {
                 match tls {
                     None => connection.run(stream).await,

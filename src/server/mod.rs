@@ -4,8 +4,8 @@
 //! `connection` passes them to hyper and handles the requests, whose bodies are in `body`. `idle`
 //! tracks the activity of a connection, and `connection_limit` decides whether it may stay open.
 //! `client_end` finishes the requests that bring records when their client has left.
-//! `auth` authenticates requests; `tls` encrypts connections. `source_listener` serves the ports
-//! of protocols that are not HTTP.
+//! `auth` authenticates requests, and `socket_owner` finds the user of a local one. `tls` encrypts
+//! connections. `source_listener` serves the ports of protocols that are not HTTP.
 
 mod auth;
 mod auth_throttle;
@@ -33,12 +33,13 @@ pub(crate) mod reloader;
 mod sender_faults;
 mod session_routes;
 mod sessions;
+mod socket_owner;
 mod source_listener;
 pub(crate) mod starting;
 mod tls;
 mod validated_stream;
 
-pub(crate) use auth::{AuthLayer, ErrorFormat, ListenerExposure, ProtectedRouter};
+pub(crate) use auth::{AuthLayer, ErrorFormat, ListenerExposure, NOT_OWN_USER, ProtectedRouter};
 pub(crate) use connection::SPEAKS_TLS;
 pub(crate) use cors::AllowedOrigins;
 pub(crate) use credentials::Credentials;

@@ -58,6 +58,7 @@ mod nezha;
 mod openstack;
 mod ordinary_clients;
 mod original_lines;
+mod other_users;
 mod patterns;
 mod profile;
 mod protocols;

@@ -3,6 +3,7 @@
 use std::fs::File;
 
 use jiff::Timestamp;
+use needle_api::{DOCTOR_SERVICE, DeleteAnswer};
 use needle_storage::folder_holder;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -10,7 +11,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::{CheckResult, CheckStatus};
 use crate::cli::arguments::ServerArguments;
 use crate::cli::client::Client;
-use crate::server::{SPEAKS_TLS, end_of};
+use crate::server::{NOT_OWN_USER, SPEAKS_TLS, end_of};
 use crate::settings::Settings;
 use crate::tokens::{GivenTokens, TokenScope};
 
@@ -68,4 +69,11 @@ pub(super) fn unreachable(client: &Client, settings: &Settings) -> Option<CheckR
 pub(super) fn lacks_token(client: &Client) -> bool {
     let status = || client.open("/api/v1/status", &[], &[], None);
     client.bearer().is_none() && status().is_ok_and(|answer| answer.status() == 401)
+}
+
+/// Returns whether the server has no tokens, and lets only another user delete.
+pub(super) fn is_of_other_user(client: &Client) -> bool {
+    let dry_run = [("id", DOCTOR_SERVICE.to_owned()), ("dry_run", true.to_string())];
+    let answer = client.delete::<DeleteAnswer>("/api/v1/records", &dry_run);
+    answer.is_err_and(|error| format!("{error:#}").contains(NOT_OWN_USER))
 }

@@ -131,6 +131,10 @@ pub(super) fn findings(
         Some(_) if !endpoints.is_named && own_server::lacks_token(&server) => {
             Some(("the server requires a token", "give an admin token with --token"))
         }
+        Some(_) if own_server::is_of_other_user(&server) => Some((
+            "this user could not delete a test record",
+            "run it as the server's user or root",
+        )),
         Some(_) => None,
     };
     if let Some((found, fix)) = obstacle {
