@@ -30,6 +30,8 @@ const COALESCED_BYTES_MAX: usize = 1 << 19;
 /// Each join has a fixed cost for every column. So it waits for this many batches, unless fewer
 /// have half of the bytes.
 const COALESCED_BATCHES_MIN: usize = 8;
+/// The alternatives of a query may name each row so often before all rows are tested.
+const CANDIDATES_PER_ROW_MAX: usize = 4;
 
 /// Accepted records of one tenant and signal, in order of acceptance.
 #[derive(Debug)]
@@ -188,10 +190,14 @@ impl MemBatch {
                 let mut rows = Vec::new();
                 for condition in any {
                     rows.extend(self.narrow(condition)?);
-                    // The stable sort merges both parts, which are sorted already.
-                    rows.sort();
-                    rows.dedup();
+                    // The false matches of many words add up to more than a scan costs.
+                    if rows.len() > self.records.num_rows() * CANDIDATES_PER_ROW_MAX {
+                        return None;
+                    }
                 }
+                // The stable sort merges the parts, which are sorted already.
+                rows.sort();
+                rows.dedup();
                 Some(rows)
             }
             _ => None,

@@ -5,6 +5,7 @@ use super::durations::duration_of;
 use super::every_value::ValueSearch;
 use super::id_values::id_of;
 use super::texts::{some_text, some_text_of_body};
+use super::value_set::ValueSet;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
@@ -32,9 +33,11 @@ pub fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool 
                     .any(|(key, value)| key == ORIGINAL_KEY && regex.is_match(&value.text()))
         }
         Predicate::Text(test) => text_holds(test, view, row),
-        Predicate::AnyValue(test) => ValueSearch::new(test, view).holds(row),
+        Predicate::AnyValue(test) => {
+            ValueSearch::new(view).holds(row, |text| text_matches(test, text))
+        }
         Predicate::Field { field, test } => field_holds(field, test, view, row),
-        Predicate::Id(test) => CachedIdTest { test, last: None }.id_holds(view, row),
+        Predicate::Id(test) => id_holds(test, view, row),
         Predicate::HasId(kind) => has_id(*kind, view, row),
         Predicate::HasResource => has_resource(view, row),
         Predicate::IsRoot => view.signal == Signal::Spans && view.parent_span_id(row).is_none(),
@@ -48,42 +51,13 @@ fn text_holds(test: &TextTest, view: &RecordsView<'_>, row: usize) -> bool {
     some_text(view, row, |text| text_matches(test, text))
 }
 
-/// A test for an id that caches the result for the last request id. Rows of one journey are
-/// neighbours, and normalising an id costs more than comparing its spelling.
-pub(super) struct CachedIdTest<'a, 'v> {
-    pub(super) test: &'a IdTest,
-    pub(super) last: Option<(&'v str, bool)>,
-}
-
-impl<'v> CachedIdTest<'_, 'v> {
-    pub(super) fn id_holds(&mut self, view: &RecordsView<'v>, row: usize) -> bool {
-        let looks_at = |kind| self.test.kind == IdKind::Any || self.test.kind == kind;
-        let (looks_at_requests, looks_at_spans) =
-            (looks_at(IdKind::Request), looks_at(IdKind::Span));
-        if !self.test.ids.is_empty() {
-            if looks_at(IdKind::Trace)
-                && let Some(trace) = view.trace_id(row)
-                && self.test.ids.iter().any(|wanted| trace_is(trace, wanted))
-            {
-                return true;
-            }
-            if looks_at_requests && view.request_ids(row).any(|id| self.request_is_wanted(id)) {
-                return true;
-            }
-        }
-        looks_at_spans && view.span_id(row).is_some_and(|span| self.test.spans.contains(&span))
-    }
-
-    fn request_is_wanted(&mut self, id: &'v str) -> bool {
-        match self.last {
-            Some((last, is_wanted)) if last == id => is_wanted,
-            _ => {
-                let is_wanted = CanonicalId::of(id).is_some_and(|id| self.test.ids.contains(&id));
-                self.last = Some((id, is_wanted));
-                is_wanted
-            }
-        }
-    }
+fn id_holds(test: &IdTest, view: &RecordsView<'_>, row: usize) -> bool {
+    let has_trace = |trace| test.ids.iter().any(|wanted| trace_is(trace, wanted));
+    let has_request = |text| CanonicalId::of(text).is_some_and(|id| test.ids.contains(&id));
+    let has_span = |span| test.spans.contains(&span);
+    test.looks_at(IdKind::Trace) && view.trace_id(row).is_some_and(has_trace)
+        || test.looks_at(IdKind::Request) && view.request_ids(row).any(has_request)
+        || test.looks_at(IdKind::Span) && view.span_id(row).is_some_and(has_span)
 }
 
 /// Whether a trace id equals the wanted one, ends in it, or is its 64-bit form.
@@ -160,7 +134,7 @@ pub(super) fn field_holds(
         },
         Field::Anywhere(keys) => places_of(keys).any(|place| field_holds(&place, test, view, row)),
         Field::Within(within, keys) => WithinReader::new(*within, keys, view)
-            .is_some_and(|reader| reader.holds(row, &[test], &mut Vec::new())),
+            .is_some_and(|reader| reader.holds(row, &ValueSet::of(&[test]), &mut Vec::new())),
         Field::Signal => word_holds(test, view.signal.of_record()),
         Field::Id(kind, key) => {
             text_field_holds(test, id_of(*kind, key.as_deref(), view, row).as_deref())
@@ -193,14 +167,21 @@ fn resource_holds(keys: &[String], test: &FieldTest, view: &RecordsView<'_>, row
 
 /// Whether a resource, as typed JSON, passes the test.
 pub fn resource_test_holds(keys: &[String], test: &FieldTest, json: &str) -> bool {
+    resource_value_passes(keys, json, |value| owned_value_holds(test, value))
+}
+
+/// Whether the value of a resource under the first of some keys passes a test.
+pub(super) fn resource_value_passes(
+    keys: &[String],
+    json: &str,
+    passes: impl FnOnce(&Value) -> bool,
+) -> bool {
     // Most resources can be skipped without parsing them.
     if keys.iter().all(|key| is_plain(key) && !json.contains(key.as_str())) {
         return false;
     }
     let Ok(resource) = Value::from_json(json) else { return false };
-    keys.iter()
-        .find_map(|key| resource.get(key))
-        .is_some_and(|value| owned_value_holds(test, value))
+    keys.iter().find_map(|key| resource.get(key)).is_some_and(passes)
 }
 
 /// A level word stands for its four numbers: `level:warn` is 13 to 16, `level>warn` is 17 and

@@ -2,9 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::TextTest;
 use super::texts::some_text;
-use super::value_test::text_matches;
 use crate::{RecordsView, Value, ValueKind, column};
 
 /// The columns that it reads beside those of texts and attributes.
@@ -21,32 +19,21 @@ pub(super) const COLUMNS: [&str; 10] = [
     column::MORE_IDS,
 ];
 
-/// A test for the rows of one batch.
+/// A search in the rows of one batch.
 pub(super) struct ValueSearch<'s, 'v> {
-    test: &'s TextTest,
     view: &'s RecordsView<'v>,
     /// The result for each resource and scope, which many rows share.
     shared: HashMap<&'v str, bool, ahash::RandomState>,
 }
 
 impl<'s, 'v> ValueSearch<'s, 'v> {
-    pub(super) fn new(test: &'s TextTest, view: &'s RecordsView<'v>) -> ValueSearch<'s, 'v> {
-        ValueSearch { test, view, shared: HashMap::default() }
+    pub(super) fn new(view: &'s RecordsView<'v>) -> ValueSearch<'s, 'v> {
+        ValueSearch { view, shared: HashMap::default() }
     }
 
-    /// Whether one value of a row passes the test.
-    pub(super) fn holds(&mut self, row: usize) -> bool {
-        self.holds_by(row, text_matches)
-    }
-
-    /// Whether one value of a row `passes` the test. All calls must give the same function.
-    pub(super) fn holds_by(
-        &mut self,
-        row: usize,
-        passes: impl Fn(&TextTest, &str) -> bool,
-    ) -> bool {
-        let ValueSearch { test, view, shared } = self;
-        let matches = |text: &str| passes(test, text);
+    /// Whether one value of a row `matches` a test. All calls must give the same test.
+    pub(super) fn holds(&mut self, row: usize, matches: impl Fn(&str) -> bool + Copy) -> bool {
+        let ValueSearch { view, shared } = self;
         let in_json = |json: &str| Value::from_json(json).is_ok_and(|it| is_within(&it, &matches));
         let mut parts = [view.resource(), view.scope()].into_iter().filter_map(|it| it?.get(row));
         let mut names = view.request_ids(row).chain(view.severity_text(row)).chain(view.body(row));

@@ -135,9 +135,9 @@ pub(super) fn for_each_tested_text(
                 }
             }
         }
-        Predicate::AnyValue(test) => {
+        Predicate::AnyValue(_) => {
             for row in passing {
-                ValueSearch::new(test, view).holds_by(row as usize, |_, text| {
+                ValueSearch::new(view).holds(row as usize, |text| {
                     visit(row, text);
                     false
                 });

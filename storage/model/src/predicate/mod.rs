@@ -2,6 +2,7 @@
 //! same way on records in memory and in shards. Indexes narrow the candidates. The columns decide,
 //! unless the summary or the outliers of a shard have the exact result.
 
+mod alternatives;
 mod attributes;
 mod body_search;
 mod derived;
@@ -9,6 +10,7 @@ mod durations;
 mod evaluate;
 mod every_value;
 mod facet;
+mod id_set;
 mod id_values;
 mod literal;
 mod matched_texts;
@@ -306,12 +308,8 @@ impl Predicate {
     /// Terms that every matching record has in its texts.
     pub fn required_words(&self) -> Vec<&str> {
         match self {
-            Predicate::Text(TextTest::Word(word)) => terms_of_word(word).collect(),
-            Predicate::Text(TextTest::Phrase(words)) => {
-                words.iter().flat_map(|word| terms_of_word(word)).collect()
-            }
-            Predicate::Text(TextTest::PhrasePrefix(words)) => {
-                words.iter().rev().skip(1).flat_map(|word| terms_of_word(word)).collect()
+            Predicate::Text(test) => {
+                test.whole_words().iter().flat_map(|word| terms_of_word(word)).collect()
             }
             Predicate::And(all) => all.iter().flat_map(Predicate::required_words).collect(),
             _ => Vec::new(),
@@ -403,6 +401,18 @@ pub enum TextTest {
     PhrasePrefix(Vec<String>),
     /// Text with stars, as a regular expression. It is searched in the same texts as words.
     Stars(#[serde(with = "wire::pattern")] Regex),
+}
+
+impl TextTest {
+    /// The whole words that each matching text has.
+    fn whole_words(&self) -> &[String] {
+        match self {
+            TextTest::Word(word) => std::slice::from_ref(word),
+            TextTest::Phrase(words) => words,
+            TextTest::PhrasePrefix(words) => &words[..words.len().saturating_sub(1)],
+            TextTest::Prefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => &[],
+        }
+    }
 }
 
 /// The location of a value.
@@ -663,6 +673,11 @@ impl IdTest {
     /// a trace that was cut to 64 bits.
     pub fn rows_with_terms(&self, view: &RecordsView<'_>) -> Vec<u32> {
         IdMatcher::new(&self.terms()).rows(view)
+    }
+
+    /// Whether it tests the ids of this kind.
+    fn looks_at(&self, kind: IdKind) -> bool {
+        self.kind == IdKind::Any || self.kind == kind
     }
 
     /// The hashes under which a matching record is found.

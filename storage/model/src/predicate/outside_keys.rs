@@ -53,8 +53,8 @@ impl Predicate {
                 narrowed(&mut |row| some_text(view, row, |text| words_match(test, text)))
             }
             Predicate::AnyValue(test) if test.is_of_words() => {
-                let mut search = ValueSearch::new(test, view);
-                narrowed(&mut |row| search.holds_by(row, words_match))
+                let mut search = ValueSearch::new(view);
+                narrowed(&mut |row| search.holds(row, |text| words_match(test, text)))
             }
             // The body of an OTLP log may be a whole JSON line.
             Predicate::Field {

@@ -2,21 +2,23 @@
 
 use arrow::array::{Array as _, AsArray as _, StringArray};
 
+use super::alternatives::{self, GroupSubject, TestGroup, is_same_guard};
 use super::attributes::AttributeReader;
 use super::body_search::{bodies_with, has_other_texts, may_have_lines, may_hide_words};
 use super::derived::DerivedReader;
 use super::evaluate::{
-    CachedIdTest, duration_holds, field_holds, form_holds, holds, resource_test_holds, word_holds,
+    duration_holds, field_holds, form_holds, holds, resource_value_passes, word_holds,
 };
 use super::every_value::ValueSearch;
+use super::id_set::IdSet;
 use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
 use super::texts::{searched_message, some_decoded_body, some_text, some_text_of_body};
 use super::value_set::ValueSet;
 use super::value_test::text_matches;
 use super::within::{WithinReader, places_of};
-use super::word_search::{WordSet, WordSource, is_joined};
-use super::{DurationReader, Field, FieldTest, Predicate, TextTest};
+use super::word_search::{WordSet, WordSource};
+use super::{DurationReader, Field, FieldTest, IdTest, Predicate, TextTest};
 use crate::{ColumnValue, DictionaryView, NumberColumn, RecordsView, ValueKind, attribute_column};
 
 /// The number of rows between two checks whether the query was cancelled.
@@ -132,13 +134,10 @@ impl Selection<'_, '_> {
                 })
             }
             Predicate::AnyValue(test) => {
-                let mut search = ValueSearch::new(test, view);
-                self.retain(rows, |row| search.holds(row))
+                let mut search = ValueSearch::new(view);
+                self.retain(rows, |row| search.holds(row, |text| text_matches(test, text)))
             }
-            Predicate::Id(test) => {
-                let mut requests = CachedIdTest { test, last: None };
-                self.retain(rows, |row| requests.id_holds(view, row))
-            }
+            Predicate::Id(test) => self.select_ids([test], rows),
             _ => self.retain(rows, |row| holds(predicate, view, row)),
         }
     }
@@ -160,18 +159,17 @@ impl Selection<'_, '_> {
     }
 
     /// All conditions must match; negated ones are evaluated together.
-    fn select_all(&self, all: &[Predicate], rows: Vec<u32>) -> Vec<u32> {
-        let unwanted = |predicate: &&Predicate| matches!(predicate, Predicate::Not(_));
-        let rows = all
-            .iter()
-            .filter(|inner| !unwanted(inner))
-            .fold(rows, |rows, inner| self.select(inner, rows));
-        let removed = all
-            .iter()
-            .filter_map(
-                |inner| if let Predicate::Not(removed) = inner { Some(&**removed) } else { None },
-            )
-            .collect::<Vec<_>>();
+    fn select_all(&self, all: &[Predicate], mut rows: Vec<u32>) -> Vec<u32> {
+        let mut removed = Vec::new();
+        let mut previous: Option<&Predicate> = None;
+        for condition in all.iter().flat_map(Predicate::conditions) {
+            if let Predicate::Not(inner) = condition {
+                removed.push(&**inner);
+            } else if previous.replace(condition).is_none_or(|it| !is_same_guard(it, condition)) {
+                // `a!=1 a!=2` asks twice whether `a` is present.
+                rows = self.select(condition, rows);
+            }
+        }
         if removed.is_empty() {
             return rows;
         }
@@ -179,39 +177,93 @@ impl Selection<'_, '_> {
         without(rows, &hits)
     }
 
-    /// One condition must match. Word tests are evaluated together, the others one at a time on the
-    /// remaining rows.
+    /// One condition must match. Each group of them is evaluated on the remaining rows.
     fn select_any(&self, any: &[&Predicate], mut rows: Vec<u32>) -> Vec<u32> {
-        let (mut found, mut left) = (Vec::new(), any.to_vec());
-        for among in [WordSource::Texts, WordSource::Body] {
-            let Some(words) = WordSet::of(&left, among) else { continue };
-            let hits = self.retain(rows.clone(), |row| match among {
-                WordSource::Texts => some_text(self.view, row, |text| words.are_in(text)),
-                WordSource::Body => some_text_of_body(self.view, row, |text| words.are_in(text)),
-            });
-            rows = without(rows, &hits);
-            found.extend(hits);
-            left.retain(|inner| !is_joined(inner, among));
-        }
-        let mut left = left.as_slice();
-        while let Some(first) = left.first().filter(|_| !rows.is_empty() && !(self.cancelled)()) {
-            // `user.id:(1 OR 2 OR 3)`: the value is read once.
-            let alike = left
-                .iter()
-                .map_while(|other| test_of_same_attribute(first, other))
-                .collect::<Vec<_>>();
-            let hits = match first {
-                Predicate::Field { field, .. } if !alike.is_empty() => {
-                    self.select_attribute(field, &alike, rows.clone())
-                }
-                other => self.select(other, rows.clone()),
-            };
-            left = &left[alike.len().max(1)..];
+        let mut found = Vec::new();
+        for group in alternatives::group(any) {
+            if rows.is_empty() || (self.cancelled)() {
+                break;
+            }
+            let hits = self.select_group(&group, rows.clone());
             rows = without(rows, &hits);
             found.extend(hits);
         }
         found.sort_unstable();
         found
+    }
+
+    fn select_group(&self, group: &TestGroup<'_>, rows: Vec<u32>) -> Vec<u32> {
+        let TestGroup { subject, first, tests } = group;
+        match subject {
+            _ if tests.len() == 1 => self.select(first, rows),
+            GroupSubject::Other => self.select(first, rows),
+            GroupSubject::Ids => {
+                let ids = tests.iter().filter_map(|test| match test {
+                    Predicate::Id(test) => Some(test),
+                    _ => None,
+                });
+                self.select_ids(ids, rows)
+            }
+            GroupSubject::Words(source) => self.select_words(&WordSet::new(tests), *source, rows),
+            GroupSubject::Field { field, guards } => {
+                let tests = Vec::from_iter(tests.iter().filter_map(|test| match test {
+                    Predicate::Field { test, .. } => Some(test),
+                    _ => None,
+                }));
+                let rows = if field.keys().is_some() {
+                    self.select_attribute(field, &tests, rows)
+                } else {
+                    self.select_text_field(field, &ValueSet::of(&tests), rows)
+                };
+                guards.iter().fold(rows, |rows, guard| self.select(guard, rows))
+            }
+        }
+    }
+
+    fn select_ids<'t>(
+        &self,
+        tests: impl IntoIterator<Item = &'t IdTest>,
+        rows: Vec<u32>,
+    ) -> Vec<u32> {
+        let mut wanted = IdSet::new(tests);
+        self.retain(rows, |row| wanted.holds(self.view, row))
+    }
+
+    fn select_words(&self, words: &WordSet<'_>, source: WordSource, rows: Vec<u32>) -> Vec<u32> {
+        let has_words = |text: &str| words.are_in(text);
+        let mut values = ValueSearch::new(self.view);
+        self.retain(rows, |row| match source {
+            WordSource::Texts => some_text(self.view, row, has_words),
+            WordSource::Body => some_text_of_body(self.view, row, has_words),
+            WordSource::Values => values.holds(row, has_words),
+        })
+    }
+
+    /// The rows that pass one of the tests of a text that is no attribute.
+    fn select_text_field(&self, field: &Field, wanted: &ValueSet<'_>, rows: Vec<u32>) -> Vec<u32> {
+        let view = self.view;
+        let holds = |text: &str| wanted.holds(ColumnValue::Text(ValueKind::String, text));
+        if let Field::Derived(derived) = field {
+            let texts = DerivedReader::new(*derived, view);
+            return self.retain(rows, |row| texts.get(row).is_some_and(|text| holds(&text)));
+        }
+        let read = |row| match field {
+            Field::Service => Some(view.service(row)),
+            Field::Name => view.name(row),
+            Field::EventName => view.event_name(row),
+            Field::SeverityText => view.severity_text(row),
+            Field::StatusMessage => view.status_message(row),
+            _ => unreachable!("only attributes and these texts are grouped"),
+        };
+        let texts = dictionary_of(field, view);
+        let mut by_code = vec![None; texts.map_or(0, |texts| texts.texts())];
+        self.retain(rows, |row| {
+            let passes = || read(row).is_some_and(holds);
+            match texts.and_then(|texts| texts.code(row)) {
+                Some(code) => *by_code[code].get_or_insert_with(passes),
+                None => passes(),
+            }
+        })
     }
 
     /// The rows whose attribute passes one of the tests. A resource is parsed once, however many
@@ -224,8 +276,9 @@ impl Selection<'_, '_> {
                 let Some(reader) = WithinReader::new(*within, keys, view) else {
                     return Vec::new();
                 };
+                let wanted = ValueSet::of(tests);
                 let mut by_code = Vec::new();
-                return self.retain(rows, |row| reader.holds(row, tests, &mut by_code));
+                return self.retain(rows, |row| reader.holds(row, &wanted, &mut by_code));
             }
             _ => {}
         }
@@ -251,11 +304,8 @@ impl Selection<'_, '_> {
         let mut resource_holds = |row: usize| {
             let resources = view.resource()?;
             let code = resources.code(row)?;
-            let is_any = || {
-                tests
-                    .iter()
-                    .any(|test| resource_test_holds(keys, test, resources.values().value(code)))
-            };
+            let json = resources.values().value(code);
+            let is_any = || resource_value_passes(keys, json, |value| wanted.holds_owned(value));
             Some(*by_resource[code].get_or_insert_with(is_any))
         };
         let attributes = AttributeReader::new(keys.iter().map(String::as_str), view);
@@ -333,18 +383,6 @@ pub fn without(mut rows: Vec<u32>, removed: &[u32]) -> Vec<u32> {
     }
     rows.drain(count..at);
     rows
-}
-
-/// The test of a condition, if it is on the same attribute as the first.
-fn test_of_same_attribute<'p>(first: &Predicate, other: &'p Predicate) -> Option<&'p FieldTest> {
-    match (first, other) {
-        (Predicate::Field { field, .. }, Predicate::Field { field: same, test })
-            if field.keys().is_some() && field == same =>
-        {
-            Some(test)
-        }
-        _ => None,
-    }
 }
 
 /// The dictionary column that alone determines a field for all rows with a value in it.

@@ -1,7 +1,8 @@
 //! Tests values within a record: in its scope, its events, its links, and in lists and objects. One
 //! matching value is enough.
 
-use super::value_test::{is_plain, owned_value_holds};
+use super::value_set::ValueSet;
+use super::value_test::is_plain;
 use super::{Field, FieldTest, Predicate};
 use crate::{
     DictionaryView, RecordsView, Value, Within, for_each_member_at, for_each_value_at, has_members,
@@ -37,18 +38,15 @@ impl<'q, 'v> WithinReader<'q, 'v> {
     pub(super) fn holds(
         &self,
         row: usize,
-        tests: &[&FieldTest],
+        tests: &ValueSet<'_>,
         by_code: &mut Vec<Option<bool>>,
     ) -> bool {
-        let has_object = tests.iter().any(|test| matches!(test, FieldTest::Exists));
         let mut holds = false;
-        let mut visit = |value: &Value| {
-            holds = holds || tests.iter().any(|test| owned_value_holds(test, value));
-        };
+        let mut visit = |value: &Value| holds = holds || tests.holds_owned(value);
         let shared = match self.within {
             Within::Members => {
                 self.for_each_own_member(row, &mut visit);
-                if holds || (has_object && self.is_object_in(row)) {
+                if holds || (tests.tests_presence && self.is_object_in(row)) {
                     return true;
                 }
                 self.view.resource()
@@ -100,8 +98,8 @@ impl<'q, 'v> WithinReader<'q, 'v> {
         }
     }
 
-    fn json_holds(&self, json: &str, tests: &[&FieldTest]) -> bool {
-        json_holds(self.within, self.keys, tests, json)
+    fn json_holds(&self, json: &str, tests: &ValueSet<'_>) -> bool {
+        json_passes(self.within, self.keys, tests, json)
     }
 
     fn for_each_in(&self, json: &str, visit: &mut dyn FnMut(&Value)) {
@@ -161,12 +159,13 @@ impl Predicate {
 /// Whether a value in a resource, a scope, events or links, given as typed JSON, passes one of the
 /// tests.
 pub fn json_holds(within: Within, keys: &[String], tests: &[&FieldTest], json: &str) -> bool {
-    let has_object = tests.iter().any(|test| matches!(test, FieldTest::Exists));
+    json_passes(within, keys, &ValueSet::of(tests), json)
+}
+
+fn json_passes(within: Within, keys: &[String], tests: &ValueSet<'_>, json: &str) -> bool {
     let mut holds = false;
-    for_each_in(within, keys, json, &mut |value| {
-        holds = holds || tests.iter().any(|test| owned_value_holds(test, value));
-    });
-    if has_object && !holds {
+    for_each_in(within, keys, json, &mut |value| holds = holds || tests.holds_owned(value));
+    if tests.tests_presence && !holds {
         for_each_entry(within, keys, json, &mut |name, _| {
             holds = holds || keys.iter().any(|key| is_object_of(key, name));
         });

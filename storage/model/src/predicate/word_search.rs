@@ -1,11 +1,14 @@
 //! Searches for many words at once: a text is split into words once, however many words are
 //! searched.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::borrow::Cow;
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
 
+use super::value_test::text_matches;
 use super::{Comparison, Field, FieldTest, Predicate, TextTest};
-use crate::{SplitText, is_plain_text, runs_lowercase, words_lowercase};
+use crate::{SplitText, for_each_term, is_plain_text, terms_of_word, words_lowercase};
 
 /// The texts that are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,108 +17,119 @@ pub(super) enum WordSource {
     Texts,
     /// The message of a log.
     Body,
+    /// Every value of a record.
+    Values,
+}
+
+impl WordSource {
+    /// The texts that a condition searches, if it is a test that a [`WordSet`] takes.
+    pub(super) fn searched_by(predicate: &Predicate) -> Option<WordSource> {
+        let (source, test) = match predicate {
+            Predicate::Text(test) => (WordSource::Texts, test),
+            Predicate::AnyValue(test) => (WordSource::Values, test),
+            Predicate::Field { field: Field::Body, test: FieldTest::Text(test) } => {
+                (WordSource::Body, test)
+            }
+            Predicate::Field {
+                field: Field::Body,
+                test: FieldTest::Compare(Comparison::Equal, literal),
+            } => return literal.text.contains(char::is_alphanumeric).then_some(WordSource::Body),
+            _ => return None,
+        };
+        let is_words = match test {
+            TextTest::Word(_) | TextTest::Prefix(_) => true,
+            // An empty phrase matches every text.
+            TextTest::Phrase(words) => !words.is_empty(),
+            TextTest::PhrasePrefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => false,
+        };
+        is_words.then_some(source)
+    }
 }
 
 /// Words, prefixes and phrases, one of which must match.
 #[derive(Debug, Default)]
 pub(super) struct WordSet<'p> {
-    words: HashSet<&'p str, ahash::RandomState>,
+    /// The words and phrases, each under the term that the fewest others have. So a line with
+    /// `order` is not tested for all of `order-1`, `order-2` and so on.
+    by_term: HashMap<String, Vec<Cow<'p, TextTest>>, ahash::RandomState>,
+    /// Those without a term: single characters of scripts without blanks.
+    without_term: Vec<Cow<'p, TextTest>>,
     /// No prefix begins with another one.
     prefixes: BTreeSet<&'p str>,
-    /// By their first word.
-    phrases: HashMap<String, Vec<Vec<String>>, ahash::RandomState>,
 }
 
 impl<'p> WordSet<'p> {
-    /// Collects the conditions that only test words; none if there are fewer than two.
-    pub(super) fn of(any: &[&'p Predicate], among: WordSource) -> Option<WordSet<'p>> {
-        let mut all = WordSet::default();
-        let joined = any
-            .iter()
-            .filter(|predicate| is_joined(predicate, among))
-            .map(|predicate| all.add(predicate))
-            .count();
-        all.prefixes = all
-            .prefixes
-            .iter()
-            .filter(|prefix| !begins(&all.prefixes, prefix, true))
-            .copied()
-            .collect();
-        (joined > 1).then_some(all)
-    }
-
-    fn add(&mut self, predicate: &'p Predicate) {
-        match predicate {
-            Predicate::Text(test) | Predicate::Field { test: FieldTest::Text(test), .. } => {
-                match test {
-                    TextTest::Word(word) => drop(self.words.insert(word)),
-                    TextTest::Prefix(prefix) => drop(self.prefixes.insert(prefix)),
-                    TextTest::Phrase(words) => self.add_phrase(words.clone()),
-                    TextTest::PhrasePrefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => {}
-                }
+    /// Collects conditions that have a [source](WordSource::searched_by).
+    pub(super) fn new(conditions: &[&'p Predicate]) -> WordSet<'p> {
+        let mut prefixes = BTreeSet::new();
+        let mut tests = Vec::new();
+        for test in conditions.iter().copied().filter_map(text_test) {
+            match test {
+                Cow::Borrowed(TextTest::Prefix(prefix)) => _ = prefixes.insert(prefix.as_str()),
+                other => tests.push(other),
             }
-            Predicate::Field { test: FieldTest::Compare(_, literal), .. } => {
-                let mut words = Vec::new();
-                words_lowercase(&literal.text, |word| words.push(word.to_owned()));
-                self.add_phrase(words);
-            }
-            _ => {}
         }
-    }
+        let shortest = prefixes.iter().copied().filter(|prefix| !begins(&prefixes, prefix, true));
+        let mut set = WordSet { prefixes: shortest.collect(), ..WordSet::default() };
 
-    fn add_phrase(&mut self, words: Vec<String>) {
-        if let Some(first) = words.first() {
-            self.phrases.entry(first.clone()).or_default().push(words);
+        let mut uses: HashMap<&str, usize, ahash::RandomState> = HashMap::default();
+        for term in tests.iter().flat_map(|test| terms(test)) {
+            *uses.entry(term).or_default() += 1;
         }
+        let rarest = tests.iter().map(|test| {
+            terms(test).min_by_key(|term| (uses[term], Reverse(term.len()))).map(str::to_owned)
+        });
+        for (term, test) in Vec::from_iter(rarest).into_iter().zip(tests) {
+            match term {
+                Some(term) => set.by_term.entry(term).or_default().push(test),
+                None => set.without_term.push(test),
+            }
+        }
+        set
     }
 
     /// Whether a text has one of them.
     pub(super) fn are_in(&self, text: &str) -> bool {
-        if !is_plain_text(text) {
-            let text = SplitText::of(text);
-            return self.words.iter().any(|word| text.has_phrase(&[word]))
-                || self.prefixes.iter().any(|prefix| text.has_prefix(prefix))
-                || self.phrases.values().flatten().any(|phrase| text.has_phrase(phrase));
-        }
-        let (mut found, mut cut) = (false, Vec::new());
-        runs_lowercase(text, |word| {
-            found = found || self.words.contains(word) || begins(&self.prefixes, word, false);
-            if !found && !self.phrases.is_empty() {
-                cut.push(word.to_owned());
+        let has_any = |tests: &[Cow<'_, TextTest>]| tests.iter().any(|it| text_matches(it, text));
+        let has_prefixes = !self.prefixes.is_empty();
+        let are_terms_words = has_prefixes && is_plain_text(text);
+        let mut found = false;
+        let mut tested: Vec<&str> = Vec::new();
+        for_each_term(text, |term| {
+            found = found || are_terms_words && begins(&self.prefixes, term, false);
+            if !found
+                && let Some((term, tests)) = self.by_term.get_key_value(term)
+                && !tested.contains(&term.as_str())
+            {
+                tested.push(term);
+                found = has_any(tests);
             }
         });
-        let starts = |(at, word): (usize, &String)| {
-            self.phrases
-                .get(word)
-                .is_some_and(|phrases| phrases.iter().any(|phrase| cut[at..].starts_with(phrase)))
-        };
-        found || cut.iter().enumerate().any(starts)
+        if !found && has_prefixes && !are_terms_words {
+            let text = SplitText::of(text);
+            found = self.prefixes.iter().any(|prefix| text.has_prefix(prefix));
+        }
+        found || has_any(&self.without_term)
     }
 }
 
-/// Whether a condition is a word test that can be evaluated together with others.
-pub(super) fn is_joined(predicate: &Predicate, among: WordSource) -> bool {
-    let is_words = |test: &TextTest| match test {
-        TextTest::Word(_) | TextTest::Prefix(_) => true,
-        // An empty phrase matches every text.
-        TextTest::Phrase(words) => !words.is_empty(),
-        TextTest::PhrasePrefix(_) | TextTest::Regex(_) | TextTest::Stars(_) => false,
-    };
-    match (predicate, among) {
-        (Predicate::Text(test), WordSource::Texts) => is_words(test),
-        (
-            Predicate::Field { field: Field::Body, test: FieldTest::Text(test) },
-            WordSource::Body,
-        ) => is_words(test),
-        (
-            Predicate::Field {
-                field: Field::Body,
-                test: FieldTest::Compare(Comparison::Equal, literal),
-            },
-            WordSource::Body,
-        ) => literal.text.chars().any(char::is_alphanumeric),
-        _ => false,
+fn text_test(condition: &Predicate) -> Option<Cow<'_, TextTest>> {
+    match condition {
+        Predicate::Text(test)
+        | Predicate::AnyValue(test)
+        | Predicate::Field { test: FieldTest::Text(test), .. } => Some(Cow::Borrowed(test)),
+        Predicate::Field { test: FieldTest::Compare(_, literal), .. } => {
+            let mut words = Vec::new();
+            words_lowercase(&literal.text, |word| words.push(word.to_owned()));
+            Some(Cow::Owned(TextTest::Phrase(words)))
+        }
+        _ => None,
     }
+}
+
+/// The terms that every text with a word or a phrase has.
+fn terms(test: &TextTest) -> impl Iterator<Item = &str> {
+    test.whole_words().iter().flat_map(|word| terms_of_word(word))
 }
 
 /// Whether a word has one of the prefixes; with `other`, one that differs from the word itself. If
@@ -150,8 +164,7 @@ mod tests {
             words(&["connection", "reset", "by"]),
         ]
         .map(Predicate::Text);
-        let all =
-            WordSet::of(&tests.iter().collect::<Vec<_>>(), WordSource::Texts).expect("several");
+        let all = WordSet::new(&tests.each_ref());
         for (text, expected) in [
             ("Timeout!", true),
             ("timeouts", false),
@@ -166,9 +179,5 @@ mod tests {
         ] {
             assert_eq!(all.are_in(text), expected, "{text}");
         }
-        assert!(
-            WordSet::of(&[&tests[0]], WordSource::Texts).is_none()
-                && WordSet::of(&tests.iter().collect::<Vec<_>>(), WordSource::Body).is_none()
-        );
     }
 }

@@ -273,16 +273,7 @@ impl ShardIndex {
                 }
                 Ok(narrowed)
             }
-            Predicate::Or(any) => {
-                let mut narrowed = Candidates::none();
-                for inner in any {
-                    narrowed = narrowed.or(self.narrow(inner, words)?);
-                    if narrowed == Candidates::All {
-                        break;
-                    }
-                }
-                Ok(narrowed)
-            }
+            Predicate::Or(any) => self.narrow_alternatives(any, words),
             Predicate::Text(test) => self.narrow_text(test, words),
             Predicate::Field { field, test } => match self.narrow_field(field, test, words)? {
                 Candidates::All if self.cover.keys => self.narrow_by_keys(field, test),
@@ -301,6 +292,30 @@ impl ShardIndex {
             | Predicate::Among(_)
             | Predicate::HasException => Ok(Candidates::All),
         }
+    }
+
+    /// Rows that may match one of some predicates. The ranges are merged whenever their number has
+    /// doubled, so a long list is not sorted again for each member.
+    fn narrow_alternatives(
+        &self,
+        any: &[Predicate],
+        words: Words,
+    ) -> Result<Candidates, ShardError> {
+        let mut merged = RowRanges::default();
+        let mut pending = Vec::new();
+        for inner in any {
+            let Candidates::Rows(rows) = self.narrow(inner, words)? else {
+                return Ok(Candidates::All);
+            };
+            pending.extend_from_slice(rows.ranges());
+            if pending.len() > merged.ranges().len() {
+                merged = merged.or(&RowRanges::of_ranges(std::mem::take(&mut pending)));
+                if merged.len() == u64::from(self.rows) {
+                    break;
+                }
+            }
+        }
+        Ok(Candidates::Rows(merged.or(&RowRanges::of_ranges(pending))))
     }
 
     fn narrow_text(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {
@@ -505,6 +520,8 @@ impl ShardIndex {
         if lower == "true" || lower == "false" {
             spellings.push(lower);
         }
+        spellings.sort_unstable();
+        spellings.dedup();
         let mut narrowed = Candidates::none();
         for key in keys {
             for spelling in &spellings {
