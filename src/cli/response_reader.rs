@@ -102,8 +102,14 @@ pub(crate) struct SearchPage {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct QueryDescription {
-    pub(crate) ids: Vec<serde::de::IgnoredAny>,
+    pub(crate) ids: Vec<QueryId>,
     pub(crate) translated: Option<String>,
+}
+
+/// An id that a query asks for.
+#[derive(Debug, Deserialize)]
+pub(crate) struct QueryId {
+    pub(crate) id: String,
 }
 
 /// A log record or a span.

@@ -20,7 +20,6 @@ use crate::journey::{self, bulk};
 use crate::language::Query;
 use crate::limits::{BULK_GRAPH_BYTES_MAX, JOURNEY_RECORD_BYTES};
 use crate::rollups::reader::Visit;
-use crate::search::prefer_ids::prefer_ids;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::warnings::NEWEST_SHARDS;
@@ -150,14 +149,13 @@ impl QueryContext {
         || self.cancelled_flag.load(Ordering::Relaxed)
     }
 
-    /// Asks the id index what the ids and the bare words in the filter of `query` mean.
+    /// Lets the bare words in the filter of `query` also find the records that carry them as ids.
     pub(super) fn resolve_ids(
         &self,
         query: &Query,
         predicate: &mut Predicate,
     ) -> Result<(), ReadError> {
-        add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())?;
-        prefer_ids(predicate, &self.snapshot, &self.cancelled())
+        add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())
     }
 
     /// The notes of the parser and the warnings for a response. If the known fields cannot be read

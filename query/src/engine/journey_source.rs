@@ -10,7 +10,6 @@ use super::context::QueryContext;
 use crate::analysis::own_times;
 use crate::journey::bulk::{self, BulkJourney, Detail};
 use crate::journey::list::summary_without_error;
-use crate::search::prefer_ids::prefer_ids;
 use crate::stitch::is_arriving;
 
 impl JourneySource for QueryContext {
@@ -49,7 +48,7 @@ impl JourneySource for QueryContext {
 
     fn prepare(&self, predicate: &mut Predicate) -> Result<(), SqlError> {
         self.apply_requests(predicate);
-        Ok(prefer_ids(predicate, &self.snapshot, &self.cancelled())?)
+        Ok(())
     }
 }
 

@@ -27,7 +27,7 @@ use crate::search::skipped::{SkippedRecords, as_duration, skipped_records, unite
 pub(super) struct Selection {
     pub(super) context: QueryContext,
     pub(super) query: Query,
-    /// The filter of the query, narrowed to the ids that records carry.
+    /// The filter of the query, whose bare words also find the records that carry them as ids.
     pub(super) filter: Predicate,
     pub(super) start: Option<UnixNanos>,
     pub(super) end: Option<UnixNanos>,

@@ -20,6 +20,7 @@ use crate::error::QueryError;
 use crate::language::Query;
 use crate::limits::{TAIL_BACKFILL_MAX, TAIL_COUNT_MAX_MS};
 use crate::response::{CompletenessState, SearchRequest, TailEvent};
+use crate::search::query_ids::add_words_as_ids;
 use crate::tail::{self, TailDispatcher, TailRequest};
 
 /// A tail whose older records are not found in this time is refused. So it leaves the queue.
@@ -61,7 +62,9 @@ impl QueryEngine {
         // present. But a node that could not catch up does not know the end.
         let end = if present.is_outdated() { RecordId(u64::MAX) } else { present.next_record_id() };
         let cursor = cursor.map(|cursor| cursor.min(end));
-        let (text, predicate) = (query.text().trim().to_owned(), query.filter.clone());
+        let text = query.text().trim().to_owned();
+        let mut predicate = query.filter.clone();
+        add_words_as_ids(query.translated_text(), &mut predicate);
         let mut request = TailRequest { query: text, predicate, cursor, heartbeat };
         let mut older = Vec::new();
         let memory = Arc::<AnswerMemory>::default();

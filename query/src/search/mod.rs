@@ -9,7 +9,6 @@ pub(crate) mod histogram;
 pub(crate) mod id_prefix;
 pub(crate) mod latency;
 pub(crate) mod patterns;
-pub(crate) mod prefer_ids;
 pub(crate) mod query_ids;
 pub(crate) mod skipped;
 pub(crate) mod usage;

@@ -7,9 +7,8 @@ use std::collections::HashSet;
 
 use needle_api::QueryId;
 use needle_storage::predicate::{IdTest, Predicate, TextTest};
-use needle_storage::{ReadError, Snapshot};
+use needle_storage::{ReadError, Search, Snapshot};
 
-use super::prefer_ids::is_carried;
 use crate::language::{Mention, lowercase_words, mentions};
 use crate::limits::QUERY_BYTES_MAX;
 
@@ -53,20 +52,42 @@ fn is_any_carried(
     Ok(!mentions.is_empty() && is_carried(Predicate::Or(tests.collect()), snapshot, cancelled)?)
 }
 
+/// Whether a record of any time passes a test of ids.
+fn is_carried(
+    predicate: Predicate,
+    snapshot: &Snapshot,
+    cancelled: &dyn Fn() -> bool,
+) -> Result<bool, ReadError> {
+    Ok(!snapshot.search(&first_match(predicate), cancelled)?.records.is_empty())
+}
+
+/// The search for one record of any time.
+pub(crate) fn first_match(predicate: Predicate) -> Search {
+    Search { predicate, start: None, end: None, ascending: false, after: None, limit: 1 }
+}
+
 /// Lets the bare words of the query `text` also find the records that carry them as ids.
+pub(crate) fn add_words_as_ids(text: &str, filter: &mut Predicate) {
+    let words = plain_words(text).into_iter().map(|word| (lowercase_words(&word.id), word.test));
+    add_ids(filter, &Vec::from_iter(words));
+}
+
+/// Does [`add_words_as_ids`] only if that finds more in a snapshot. A search for words alone is
+/// faster.
 pub(crate) fn add_carried_words(
     text: &str,
     filter: &mut Predicate,
     snapshot: &Snapshot,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<(), ReadError> {
-    let mut words = mentions(text);
-    words.retain(|mention| mention.is_plain_word);
-    if is_any_carried(&words, snapshot, cancelled)? {
-        let words = words.into_iter().map(|mention| (lowercase_words(&mention.id), mention.test));
-        add_ids(filter, &words.collect::<Vec<_>>());
+    if is_any_carried(&plain_words(text), snapshot, cancelled)? {
+        add_words_as_ids(text, filter);
     }
     Ok(())
+}
+
+fn plain_words(text: &str) -> Vec<Mention> {
+    mentions(text).into_iter().filter(|mention| mention.is_plain_word).collect()
 }
 
 fn add_ids(predicate: &mut Predicate, ids: &[(Vec<String>, IdTest)]) {

@@ -16,7 +16,7 @@ use crate::limits::{IDS_FOUND, QUERY_BYTES_MAX};
 use crate::output::completeness::completeness;
 use crate::response::{IdsInText, IdsRequest, MeantId, Scope};
 use crate::search::id_prefix::is_long_enough;
-use crate::search::prefer_ids::first_of;
+use crate::search::query_ids::first_match;
 
 /// Among other words, a shorter one is a word or a count, even where requests have such ids.
 const ID_BYTES_MIN: usize = 6;
@@ -107,7 +107,7 @@ impl QueryEngine {
                 let any = Predicate::Or(
                     chunk.iter().map(|(_, test)| Predicate::Id(test.clone())).collect(),
                 );
-                let first = snapshot.search(&first_of(any), &cancelled)?;
+                let first = snapshot.search(&first_match(any), &cancelled)?;
                 coverage.include(first.coverage);
                 if first.records.is_empty() {
                     continue;

@@ -18,14 +18,14 @@ pub(super) fn run(
     query: &Query,
 ) -> anyhow::Result<ExitStatus> {
     refuse_flags_of_records(command)?;
-    let range = range(command)?;
-    let parameters = [range.parameters(), parameters(command, query)].concat();
+    let sent = sent_search(command, query)?;
+    let parameters = [sent.range.parameters(), parameters(command, query, sent.query)].concat();
     let status =
         print(command, query, client.ask_allowing_part("/api/v1/aggregate", &parameters)?)?;
     if matches!(status, ExitStatus::Found | ExitStatus::Nothing) {
         // A table of counts has a row also without matches, so the server finds out which is true.
         let has_matches = command.output.format() != Format::Human && status == ExitStatus::Found;
-        let search = Search { query: query.text().to_owned(), range, newest_first: false };
+        let search = typed_search(command, query)?;
         let printed = notes::Printed { has_matches, notes: &[], names_time: false };
         notes::print(command, client, &search, &printed);
     }
@@ -34,10 +34,10 @@ pub(super) fn run(
 
 /// The query, and the zone in which times are shown if its buckets begin at other times than in
 /// UTC. Released servers know no zone, and are asked without one where that gives the same answer.
-pub(super) fn parameters(command: &GrepCommand, query: &Query) -> Parameters {
+pub(super) fn parameters(command: &GrepCommand, query: &Query, text: String) -> Parameters {
     let zone = zone_name(&command.output.timezone).filter(|_| query.depends_on_zone());
     let zone = zone.map(|zone| ("timezone", zone));
-    [("q", query.text().to_owned())].into_iter().chain(zone).collect()
+    [("q", text)].into_iter().chain(zone).collect()
 }
 
 /// None for UTC. A zone without a name is sent as its present offset.

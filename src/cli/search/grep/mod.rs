@@ -13,6 +13,7 @@ use anyhow::bail;
 use clap::Args;
 use jiff::ToSpan;
 use needle_api::Completeness;
+use needle_query::{Query, condition_text};
 use serde_json::value::RawValue;
 
 use self::notes::Printed;
@@ -96,6 +97,9 @@ pub(crate) struct GrepCommand {
     /// Whether the query asks for an id, so that all time is searched.
     #[arg(skip)]
     asks_for_id: bool,
+    /// The words of the query that records carry as ids. These records are found at any time.
+    #[arg(skip)]
+    carried_words: Vec<String>,
 }
 
 impl GrepCommand {
@@ -128,16 +132,17 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
         files.want_only_matches(&parse_query(&query)?);
     }
     let client = Client::new(&command.server)?;
-    command.asks_for_id = command.time.is_empty() && asks_for_id(&client, &query);
+    command.asks_for_id = !needle_query::certain_ids(&query).is_empty();
+    if command.searches_last_hour() {
+        command.carried_words = carried_words(&client, &query);
+    }
     search(&command, &client, &query)
 }
 
-/// Whether a query asks for an id. The server's id index knows ids of any form. A released server
-/// has no route for this, and if the server fails, the search reports it.
-fn asks_for_id(client: &Client, query: &str) -> bool {
-    let described = || client.get::<QueryDescription>("/api/v1/query", &[("q", query.to_owned())]);
-    !needle_query::certain_ids(query).is_empty()
-        || described().ok().flatten().is_some_and(|described| !described.ids.is_empty())
+/// The server's id index knows ids of any form. If the server fails, the search reports it.
+fn carried_words(client: &Client, query: &str) -> Vec<String> {
+    let described = client.get::<QueryDescription>("/api/v1/query", &[("q", query.to_owned())]);
+    described.ok().flatten().into_iter().flat_map(|it| it.ids).map(|it| it.id).collect()
 }
 
 fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Result<ExitStatus> {
@@ -146,17 +151,17 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
         return aggregate::run(command, client, &parsed);
     }
     anyhow::ensure!(!command.chart, "--chart needs numbers: add | count() by service");
-    let (query, range) = (written.to_owned(), range(command)?);
+    let Search { query, range, .. } = sent_search(command, &parsed)?;
     if parsed.asks_for_patterns() {
         return print_patterns(command, client, query, &range);
     }
     let search = Search { query, range, newest_first: false };
+    let typed = typed_search(command, &parsed)?;
     if command.count {
-        return count(command, client, &search);
+        return count(command, client, &search, &typed);
     }
     // A word that is an id only by the index may also be frequent as text.
-    let names_an_id = !needle_query::certain_ids(&search.query).is_empty();
-    let limit = command.limit.unwrap_or(if names_an_id { 0 } else { LIMIT_DEFAULT });
+    let limit = command.limit.unwrap_or(if command.asks_for_id { 0 } else { LIMIT_DEFAULT });
     if command.output.quiet {
         let mut pages = client.search(&search, Some(1));
         let found = pages.next().transpose()?.is_some();
@@ -188,7 +193,7 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
         print_matches(client, &mut printer, &search, limit)?
     };
     printer.finish(&command.output)?;
-    finish(command, client, &search, &outcome)
+    finish(command, client, &search, &typed, &outcome)
 }
 
 /// `| patterns` at the end of the query.
@@ -232,6 +237,7 @@ fn finish(
     command: &GrepCommand,
     client: &Client,
     search: &Search,
+    typed: &Search,
     printed: &PrintSummary,
 ) -> anyhow::Result<ExitStatus> {
     if printed.cut_off {
@@ -256,22 +262,43 @@ fn finish(
     } else {
         let has_matches = printed.matches > 0;
         let printed = Printed { has_matches, notes: &printed.notes, names_time: printed.cut_off };
-        notes::print(command, client, search, &printed);
+        notes::print(command, client, typed, &printed);
     }
     Ok(verdict(printed.matches > 0, &printed.completeness, command.allow_partial))
 }
 
-/// The range of the flags; without them the last hour, unless the query names an id.
-fn range(command: &GrepCommand) -> anyhow::Result<TimeRange> {
+/// The query in the range of the flags; without them in the last hour, unless it names an id.
+fn typed_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> {
     let now = command.output.now();
     let mut range = command.time.range(&now)?;
     if command.searches_last_hour() {
         range.start = Some(now.checked_sub(1.hour())?.timestamp());
     }
-    Ok(range)
+    Ok(Search { query: query.text().to_owned(), range, newest_first: false })
 }
 
-fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Result<ExitStatus> {
+/// The typed search, which also finds the older records that carry one of its words as an id. It
+/// finds no other old ones: a request with the id `2000` says nothing about `took 2000 ms`.
+fn sent_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> {
+    let typed = typed_search(command, query)?;
+    let Some(start) = typed.range.start.filter(|_| !command.carried_words.is_empty()) else {
+        return Ok(typed);
+    };
+    let carriers = command
+        .carried_words
+        .iter()
+        .flat_map(|word| ["request_id", "trace_id"].map(|name| condition_text(name, word)));
+    let any = Vec::from_iter(carriers.chain([format!("timestamp>={start}")]));
+    let query = query.text_with(&[any.join(" OR ")]);
+    Ok(Search { query, range: TimeRange::default(), ..typed })
+}
+
+fn count(
+    command: &GrepCommand,
+    client: &Client,
+    search: &Search,
+    typed: &Search,
+) -> anyhow::Result<ExitStatus> {
     let count = client.count(search)?;
     let mut printer = Printer::new(&command.output)?;
     if !command.output.quiet {
@@ -282,7 +309,7 @@ fn count(command: &GrepCommand, client: &Client, search: &Search) -> anyhow::Res
     if !count.completeness.is_partial() {
         let printed =
             Printed { has_matches: count.count > 0, notes: &count.notes, names_time: false };
-        notes::print(command, client, search, &printed);
+        notes::print(command, client, typed, &printed);
     }
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))
 }

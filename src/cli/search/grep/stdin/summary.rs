@@ -33,7 +33,7 @@ pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitSt
     }
 
     if query.makes_table() {
-        parameters.extend(aggregate::parameters(command, query));
+        parameters.extend(aggregate::parameters(command, query, query.text().to_owned()));
         return aggregate::print(command, query, client.ask("/api/v1/aggregate", &parameters)?);
     }
     parameters.push(("q", query.text().to_owned()));
