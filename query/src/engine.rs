@@ -359,6 +359,7 @@ impl QueryEngine {
         let ServicesRequest { query, start, end, approximate } = request;
         let range = AskedRange::of(&query, start, end);
         self.answer_in_time("services", tenant, range, move |context, start| {
+            let end = range.end_of_rates(context, start);
             let predicate = context.select(&query, start, end)?.noting_skipped().stored()?;
             let cancelled = context.cancelled();
             let reader = Reader::new(&context.snapshot, &cancelled, (start, end));

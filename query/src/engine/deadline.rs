@@ -47,6 +47,20 @@ impl AskedRange {
     pub(super) fn of(query: &Query, start: Option<UnixNanos>, end: Option<UnixNanos>) -> Self {
         AskedRange { start, end, may_shorten: query.matches_regardless_of_range() }
     }
+
+    /// The end for an answer with rates, from a start on. A range with a start ends now. But all
+    /// time ends with its last record, also if it gets a start because the whole takes too long.
+    pub(super) fn end_of_rates(
+        self,
+        context: &QueryContext,
+        start: Option<UnixNanos>,
+    ) -> Option<UnixNanos> {
+        if self.end.is_some() || self.start.is_some() || start.is_none() {
+            return self.end;
+        }
+        let (_, last) = context.snapshot.time_bounds()?;
+        Some(last.saturating_add_signed(1)).filter(|end| *end < UnixNanos::now())
+    }
 }
 
 /// Why an attempt was stopped.

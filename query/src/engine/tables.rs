@@ -30,7 +30,8 @@ impl QueryEngine {
     ) -> Result<Table, QueryError> {
         let range = AskedRange::of(&request.query, request.start, request.end);
         self.answer_in_time("aggregate", tenant, range, move |context, start| {
-            context.table(&AggregateRequest { start, ..request.clone() })
+            let end = range.end_of_rates(context, start);
+            context.table(&AggregateRequest { start, end, ..request.clone() })
         })
         .await
     }

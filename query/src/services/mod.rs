@@ -6,6 +6,7 @@ pub(crate) mod requests;
 pub(crate) mod span_metrics;
 
 use indexmap::IndexMap;
+use needle_sql::steps::covered_time;
 use needle_storage::model::{
     RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
 };
@@ -27,7 +28,7 @@ const COUNTED_COLUMNS: [&str; 3] =
 const MEASURED_COLUMNS: [&str; 3] = [column::TIMESTAMP, column::KIND, column::DURATION];
 
 /// The services with records that match a predicate, by name. Rates of records are over the time
-/// range, or where it is open, over that of the matching records. Percentiles of up to `exact_max`
+/// range, or without a start, from the first matching record on. Percentiles of up to `exact_max`
 /// durations are exact.
 pub(crate) fn answer(
     reader: Reader<'_>,
@@ -35,10 +36,12 @@ pub(crate) fn answer(
     exact_max: u64,
 ) -> Result<ServicesAnswer, ReadError> {
     let mut stats = ServiceStats::measure(&reader, predicate, exact_max)?;
-    let (first, last) = stats.times.unzip();
-    let from = reader.start.or(first).unwrap_or_default();
-    let to = reader.end.or(last).unwrap_or(from);
-    let seconds = to.since(from).max(0) as f64 / 1e9;
+    let now = UnixNanos::now();
+    let covered = match stats.times {
+        Some((first, last)) if reader.start.is_none() => first..reader.end.unwrap_or(last),
+        times => covered_time((reader.start, reader.end), times, now),
+    };
+    let seconds = covered.end.since(covered.start).max(0) as f64 / 1e9;
 
     let census = stats.services().map(|(name, service)| (name.to_owned(), service.sent)).collect();
     let mut requests = RequestStats::new(TimeBuckets::ONE, exact_max);
@@ -47,7 +50,7 @@ pub(crate) fn answer(
         requests.take_served(name, &mut service.served);
     }
     let mut notes = Vec::from_iter(requests.note());
-    let mut requests = requests.summaries(&reader);
+    let mut requests = requests.summaries(&reader, now);
 
     let mut completeness = completeness(&reader.coverage());
     if let Some(beyond) = stats.overflow() {

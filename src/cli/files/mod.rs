@@ -13,7 +13,7 @@ use std::sync::{OnceLock, mpsc};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit, ZonedDateTime};
 use needle_ingest::BodyFilter;
 use needle_query::Query;
 use needle_storage::model::UnixNanos;
@@ -102,6 +102,35 @@ fn end_of_activity() -> Option<UnixNanos> {
     let files = named()?;
     let range = files.range_of_own_times().or_else(|| files.loaded()?.server.time_range())?;
     Some(UnixNanos(range.end?.as_nanosecond().try_into().ok()?))
+}
+
+/// The range of the flags, for rates and for buckets without records. Call it after the first
+/// client.
+pub(crate) fn range_of_rates(
+    time: &TimeArguments,
+    now: &ZonedDateTime,
+) -> anyhow::Result<TimeRange> {
+    match named().and_then(Files::loaded) {
+        Some(loaded) => range_of_rates_in(&loaded.server, time, now),
+        None => time.range(now),
+    }
+}
+
+/// The same for the files of a server. `--since 1h` is an hour, as on any server. But from a date
+/// on, the range ends with the files, which say nothing about the time after them.
+pub(crate) fn range_of_rates_in(
+    server: &TemporaryServer,
+    time: &TimeArguments,
+    now: &ZonedDateTime,
+) -> anyhow::Result<TimeRange> {
+    let range = time.range(now)?;
+    let a_moment_later = time.range(&now.checked_add(SignedDuration::from_secs(1))?)?;
+    let is_from_date = range.start.is_some() && range.start == a_moment_later.start;
+    let Some(end) = server.time_range().and_then(|all| all.end).filter(|_| is_from_date) else {
+        return Ok(range);
+    };
+    let end = end.round(TimestampRound::new().smallest(Unit::Second).mode(RoundMode::Ceil))?;
+    Ok(filled(range, TimeRange { start: None, end: Some(end) }))
 }
 
 /// A range with the ends of `all` where it has none. It is never empty.

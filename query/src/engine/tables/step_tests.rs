@@ -289,19 +289,6 @@ fn a_time_range_that_ends_before_its_start_is_refused() {
 }
 
 #[test]
-fn the_silence_since_a_start_counts() {
-    let store = TestStore::of_records(&[log(5, "once", "{}"), log(99, "other", "{}")]);
-    for (query, expected) in
-        [("once | rate()", "0.01"), ("once | count() every 1m fill", "@0 1; @60 0")]
-    {
-        let query = Query::parse(query).unwrap();
-        let request = AggregateRequest { query, start: Some(at(0)), ..AggregateRequest::default() };
-        let table = store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request));
-        assert_eq!(shown(&table.unwrap()), expected);
-    }
-}
-
-#[test]
 fn integers_stay_exact_and_sums_do_not_wrap() {
     let mixed = [r#"{"v":1234567890123456789}"#, r#"{"v":1234567890123456790}"#, r#"{"v":"-"}"#];
     check(

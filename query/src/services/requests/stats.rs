@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use needle_sql::steps::covered_time;
-use needle_storage::model::{RecordId, column};
+use needle_storage::model::{RecordId, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ReadError, TimeBuckets};
 
@@ -136,12 +136,16 @@ impl RequestStats {
     }
 
     /// The numbers of each service in the first bucket.
-    pub(crate) fn summaries(self, reader: &Reader<'_>) -> BTreeMap<String, RequestSummary> {
+    pub(crate) fn summaries(
+        self,
+        reader: &Reader<'_>,
+        now: UnixNanos,
+    ) -> BTreeMap<String, RequestSummary> {
         let mut tallies: BTreeMap<String, Buckets> = self.tallies.into_iter().collect();
         let summary = |(name, source): (String, RequestSource)| {
             let Tally { count: requests, failed, durations, times } =
                 tallies.get_mut(&name).and_then(|own| own.remove(&0)).unwrap_or_default();
-            let covered = covered_time((reader.start, reader.end), times, reader.snapshot);
+            let covered = covered_time((reader.start, reader.end), times, now);
             let seconds = covered.end.since(covered.start).max(1) as f64 / 1e9;
             let summary = RequestSummary {
                 source: Some(source),

@@ -379,7 +379,7 @@ fn the_rate_of_requests_is_that_of_a_pipe() {
     }
     records.of("cron", 0).log("req-7f3a9c1e", 0, false, "");
     let store = records.stored();
-    for range in [(None, None), (Some(at(90)), None), (Some(at(105)), Some(at(125)))] {
+    for range in [(None, None), (None, Some(at(125))), (Some(at(105)), Some(at(125)))] {
         let rate = services(&store, "", range).services[0].request_rate;
         let of_pipe = row(&store, "service:cart is:request | rate()", range).unwrap();
         assert_eq!(of_pipe, [rate], "{range:?}");

@@ -11,6 +11,7 @@ use needle_api::{RequestSource, ServiceSummary, ServicesAnswer, name_of};
 use crate::cli::arguments::time::human_duration;
 use crate::cli::arguments::{Format, QuestionArguments, SelectionArguments, ServerArguments};
 use crate::cli::client::Client;
+use crate::cli::files;
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, paint_service, shown, verdict};
 use crate::cli::response_reader::Received;
@@ -67,9 +68,8 @@ const HEADER: [&str; 10] =
 pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
-    let range = time.range(&now)?;
     let client = Client::new(server)?;
-    let mut parameters = range.parameters();
+    let mut parameters = files::range_of_rates(time, &now)?.parameters();
     let words: Vec<String> = command.words.iter().chain(&command.query).cloned().collect();
     parameters.extend(query_parameter(&words, server, output.quiet)?);
     if command.calls {

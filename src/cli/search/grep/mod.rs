@@ -270,7 +270,11 @@ fn finish(
 /// The query in the range of the flags; without them in the last hour, unless it names an id.
 fn typed_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> {
     let now = command.output.now();
-    let mut range = command.time.range(&now)?;
+    let mut range = if query.makes_table() {
+        files::range_of_rates(&command.time, &now)?
+    } else {
+        command.time.range(&now)?
+    };
     if command.searches_last_hour() {
         range.start = Some(now.checked_sub(1.hour())?.timestamp());
     }

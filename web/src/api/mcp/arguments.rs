@@ -86,7 +86,8 @@ impl Call {
         if call.text("since").is_none() && !reads_all {
             call.start = Some(call.end.unwrap_or(now).saturating_add_signed(-RANGE_DEFAULT_NS));
         }
-        let ends_now = call.start.is_some() && call.web.settings().files.is_none();
+        let is_relative = call.text("since").is_some_and(|it| duration_of(without_now(it)).is_ok());
+        let ends_now = call.start.is_some() && (is_relative || call.web.settings().files.is_none());
         call.end = call.end.or(ends_now.then_some(now));
         if call.start.zip(call.end).is_some_and(|(start, end)| start > end) {
             return refused("since is after until: swap them".to_owned());
@@ -109,7 +110,7 @@ impl Call {
 
     pub(super) fn time(&self, name: &'static str) -> Result<Option<UnixNanos>, ApiError> {
         let Some(text) = self.text(name).filter(|text| *text != "all") else { return Ok(None) };
-        let ago = text.trim_start_matches("now").trim_start_matches('-').trim_end_matches(" ago");
+        let ago = without_now(text);
         let time = match duration_of(ago) {
             _ if ago.is_empty() => Some(self.now),
             Ok(ago) => Some(UnixNanos(self.now.0.saturating_sub(ago.as_nanos() as u64))),
@@ -158,4 +159,9 @@ impl Call {
         text.line(&format!("time range: {start} to {end}"));
         text
     }
+}
+
+/// The duration in `now-15m` and `15m ago`.
+fn without_now(time: &str) -> &str {
+    time.trim_start_matches("now").trim_start_matches('-').trim_end_matches(" ago")
 }

@@ -59,6 +59,8 @@ pub(super) fn with_attributes(record: &Record) -> String {
 
 async fn table(call: Call) -> Result<String, ApiError> {
     let (query, start, end) = (call.query.clone(), call.start, call.end);
+    // Files say nothing about the time after them, so it does not count in a rate.
+    let end = end.or_else(|| start.and(call.web.settings().end_of_files(start)));
     let request = AggregateRequest { query, start, end, ..AggregateRequest::default() };
     let table = call.within(call.engine().aggregate(&call.tenant, request)).await?;
     let (mut text, limit) =

@@ -133,12 +133,15 @@ impl Planner<'_> {
             |call: &AggregateCall| call.ago_ns != 0 || call.function == AggregateFunction::Rate;
         let is_needed =
             aggregation.is_staged() || aggregation.calls.iter().any(|(_, call)| needs_range(call));
-        let found = match is_needed && (range.start.is_none() || range.end.is_none()) {
-            true => self.time_bounds(rows, aggregation.time.as_ref())?,
-            false => None,
+        let now = UnixNanos::now();
+        let is_closed = range.start.is_some_and(|start| start < now || range.end.is_some());
+        let found = if is_needed && !is_closed {
+            self.time_bounds(rows, aggregation.time.as_ref())?
+        } else {
+            None
         };
         let found = found.map(|(first, last)| (nanos(first), nanos(last)));
-        let covered = covered_time((range.start, range.end), found, &self.inputs.source.snapshot);
+        let covered = covered_time((range.start, range.end), found, now);
         let shown = covered.start.saturating_i64()..covered.end.saturating_i64();
         let read_from = self.range_to_read(aggregation, range).start;
         Ok(Windows {

@@ -109,8 +109,10 @@ impl Windows {
     /// The seconds that the bucket with this start covers of the time that is read.
     pub(crate) fn seconds(&self, start: i64) -> f64 {
         let end = self.calendar.end_of(start);
+        // A range that ends now also has the rows of clocks that are ahead.
+        let until = if start < self.shown.end { end.min(self.shown.end) } else { end };
         let start = self.over_ns.map_or(start, |over_ns| end.saturating_sub(over_ns));
-        end.min(self.shown.end).saturating_sub(start.max(self.read_from)) as f64 / 1e9
+        until.saturating_sub(start.max(self.read_from)) as f64 / 1e9
     }
 
     /// The starts of the shown buckets from one start on, up to another.

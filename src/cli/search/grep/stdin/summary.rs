@@ -8,7 +8,7 @@ use super::super::GrepCommand;
 use super::super::aggregate::{self, refuse_flags_of_records};
 use crate::cli::analysis::patterns;
 use crate::cli::arguments::{FileArguments, FileFormat};
-use crate::cli::files::{Purpose, TemporaryServer};
+use crate::cli::files::{Purpose, TemporaryServer, range_of_rates_in};
 use crate::cli::response_reader::Received;
 use crate::cli::send::Import;
 use crate::exit::ExitStatus;
@@ -33,6 +33,7 @@ pub(super) fn run(command: &GrepCommand, query: &Query) -> anyhow::Result<ExitSt
     }
 
     if query.makes_table() {
+        let mut parameters = range_of_rates_in(&server, &command.time, &now)?.parameters();
         parameters.extend(aggregate::parameters(command, query, query.text().to_owned()));
         return aggregate::print(command, query, client.ask("/api/v1/aggregate", &parameters)?);
     }
