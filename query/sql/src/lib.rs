@@ -39,6 +39,7 @@ mod syntax;
 mod table_provider;
 mod time_range;
 mod untyped;
+mod using_joins;
 mod walk;
 mod worker;
 

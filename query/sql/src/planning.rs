@@ -9,7 +9,7 @@ use datafusion::sql::parser::Statement;
 
 use crate::numbers::{self, Widening};
 use crate::untyped::Untyped;
-use crate::{mixed_types, syntax};
+use crate::{mixed_types, syntax, using_joins};
 
 /// Plans a statement on the tables of a context.
 pub(crate) async fn plan(
@@ -17,11 +17,12 @@ pub(crate) async fn plan(
     statement: &Statement,
     widening: Widening,
 ) -> Result<LogicalPlan> {
+    let mut statement = statement.clone();
+    using_joins::nest(&mut statement);
     if let Ok(plan) = context.state().statement_to_plan(statement.clone()).await {
         return finished(plan, None, widening);
     }
     // The planner refuses some valid statements. It accepts them in another form.
-    let mut statement = statement.clone();
     syntax::replace_positions(&mut statement);
     let untyped = Untyped::prepare(context, &mut statement).await?;
     finished(context.state().statement_to_plan(statement).await?, Some(&untyped), widening)
@@ -37,6 +38,8 @@ fn finished(
     untyped: Option<&Untyped>,
     widening: Widening,
 ) -> Result<LogicalPlan> {
+    let plan = plan.transform_up_with_subqueries(|step| Ok(using_joins::remove_marker(step)))?.data;
+
     // After a step has changed, the types of later ones may be outdated.
     let mut is_changed = false;
     let finish = |step: LogicalPlan| {
