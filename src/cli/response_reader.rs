@@ -294,11 +294,13 @@ pub(crate) struct Journey {
     pub(crate) next_cursor: Option<String>,
 }
 
-/// The logs outside of a journey that mention one of its ids.
+/// The records outside of a journey that mention one of its ids.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Mentions {
     pub(crate) records: Vec<Record>,
     pub(crate) has_more: bool,
+    #[serde(default)]
+    pub(crate) partial: bool,
     pub(crate) query: String,
 }
 

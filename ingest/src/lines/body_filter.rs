@@ -102,6 +102,8 @@ fn required_patterns(predicate: &Predicate) -> Option<Vec<String>> {
         Predicate::Text(TextTest::Phrase(words) | TextTest::PhrasePrefix(words)) => {
             longest_run(words)
         }
+        // Other values, such as the name of the service, may come from elsewhere than the lines.
+        Predicate::AnyValue(test) => longest_run(test.id_word()),
         Predicate::Id(test) => spellings(test),
         Predicate::Or(any) => {
             Some(any.iter().map(required_patterns).collect::<Option<Vec<_>>>()?.concat())

@@ -52,7 +52,7 @@ pub struct JourneyHead {
     pub groups: Vec<SiblingGroup>,
     /// Journeys that are connected by span links.
     pub linked: Vec<LinkedJourney>,
-    /// Logs that have an id of the journey in their text, but not as an id. Only on the first page,
+    /// Records that have an id of the journey in a value, but not as an id. Only on the first page,
     /// and absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -63,7 +63,7 @@ pub struct JourneyHead {
     pub completeness: JourneyCompleteness,
 }
 
-/// Logs that mention a long id of a journey, for example under a key that is not known as an id.
+/// Records that mention a long id of a journey, for example under a key that is not known as an id.
 /// They are not in its tree, and lead to no further records.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub struct Mentions {
@@ -73,6 +73,9 @@ pub struct Mentions {
     pub records: Vec<needle_model::Record>,
     /// Whether there are more.
     pub has_more: bool,
+    /// Whether the search of all values took too long, so that these are only the records whose
+    /// line or message has the id.
+    pub partial: bool,
     /// The query that finds them.
     pub query: String,
 }

@@ -39,7 +39,7 @@ impl QueryEngine {
         self.run("journey", tenant, move |context| page_of(&context, &cache, &key, &request)).await
     }
 
-    /// The same, with the logs that mention the journey on its first page.
+    /// The same, with the records that mention the journey on its first page.
     pub async fn journey_with_mentions(
         &self,
         tenant: &Tenant,
@@ -51,7 +51,8 @@ impl QueryEngine {
             // They are not cached with the tree, because a deletion of them leaves it intact.
             let mut journey = page_of(&context, &cache, &key, &request)?;
             if let Some(journey) = journey.as_mut().filter(|_| request.cursor.is_none()) {
-                journey.head.mentions = mentions::of(&context, journey)?;
+                journey.head.mentions =
+                    mentions::find(&context.snapshot, journey, &context.cancelled())?;
             }
             Ok(journey)
         })

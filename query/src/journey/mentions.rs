@@ -1,14 +1,17 @@
-//! Finds the logs that mention a long id of a journey without carrying it.
+//! Finds the records that mention a long id of a journey without carrying it.
 //!
-//! Ingest knows ids by their keys, so it misses `"rid":"7f3a…"`. The index of words has them all.
-//! Such a log may also be about another request, so it is not stitched and leads to no more ids.
+//! Ingest knows ids by their keys, so it misses `"rid":"7f3a…"`. The index has the words of such
+//! ids for all values. The record may also be about another request, so it is not stitched and
+//! leads to no more ids.
+
+use std::time::{Duration, Instant};
 
 use needle_api::Mentions;
-use needle_storage::model::{CanonicalId, Signal};
+use needle_storage::model::CanonicalId;
 use needle_storage::predicate::{IdTest, Predicate};
-use needle_storage::{ReadError, Search};
+use needle_storage::{ReadError, Search, Snapshot};
 
-use super::{SearchReader, ids_of};
+use super::ids_of;
 use crate::language::{Query, condition_text, quoted_text};
 use crate::response::Journey;
 use crate::stitch::is_weak;
@@ -19,38 +22,66 @@ const MARGIN_NS: i64 = 600_000_000_000;
 const IDS_MAX: usize = 16;
 /// An answer has so many records. Its query finds all.
 const RECORDS_MAX: usize = 20;
+/// The journey waits so long for all values. They are scanned if a shard is older than their index,
+/// or if an id has only short parts.
+const WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Returns none if no other log mentions the journey.
-pub(crate) fn of(
-    read: &impl SearchReader,
+/// Returns none if no other record mentions the journey.
+pub(crate) fn find(
+    snapshot: &Snapshot,
     journey: &Journey,
+    cancelled: &dyn Fn() -> bool,
 ) -> Result<Option<Mentions>, ReadError> {
     let own = ids_of(journey);
     let is_long =
         |id: &String| CanonicalId::of(id).is_some_and(|it| own.contains(&it) && !is_weak(&it));
-    let traces = journey.trace_ids.iter().map(ToString::to_string);
-    let ids = journey.request_ids.iter().cloned().chain(traces);
-    let ids = Vec::from_iter(ids.filter(is_long).take(IDS_MAX));
-    let words = Vec::from_iter(ids.iter().map(|id| quoted_text(id))).join(" OR ");
-    let Some(query) = Query::parse(&words).ok().filter(|_| !ids.is_empty()) else {
+    let traces = Vec::from_iter(journey.trace_ids.iter().map(ToString::to_string));
+    let ids = journey.request_ids.iter().chain(&traces);
+    let ids = Vec::from_iter(ids.filter(|id| is_long(id)).take(IDS_MAX));
+    if ids.is_empty() {
+        return Ok(None);
+    }
+
+    // The journey lists the traces that link to it by themselves.
+    let links = traces.iter().take(IDS_MAX).map(|id| format!(" -link.trace_id:{id}"));
+    let words = Vec::from_iter(ids.iter().map(|id| quoted_text(id)));
+    let in_values = format!("(*:{}){}", words.join(" OR *:"), String::from_iter(links));
+    let in_texts = words.join(" OR ");
+    let (Ok(of_values), Ok(of_texts)) = (Query::parse(&in_values), Query::parse(&in_texts)) else {
         return Ok(None);
     };
 
-    let carried = own.into_iter().map(|id| Predicate::Id(IdTest::of_id(id)));
+    let carried = own.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
     let is_outside = Predicate::Not(Box::new(Predicate::Or(carried.collect())));
-    let found = read.search(&Search {
-        predicate: Predicate::And(vec![Predicate::Signal(Signal::Logs), query.filter, is_outside]),
+    let search = |query: Query| Search {
+        predicate: Predicate::And(vec![query.filter, is_outside.clone()]),
         start: Some(journey.start.saturating_add_signed(-MARGIN_NS)),
         end: Some(journey.end.saturating_add_signed(MARGIN_NS)),
         ascending: true,
         after: None,
         limit: RECORDS_MAX,
-    })?;
-    if found.records.is_empty() {
+    };
+    let began = Instant::now();
+    let is_late = || cancelled() || began.elapsed() > WAIT_MAX;
+    let (found, partial) = match snapshot.search(&search(of_values), &is_late) {
+        Err(ReadError::Cancelled) => (snapshot.search(&search(of_texts), cancelled)?, true),
+        found => (found?, false),
+    };
+    if found.records.is_empty() && !partial {
         return Ok(None);
     }
 
-    let others = Vec::from_iter(ids.iter().map(|id| format!("-{}", condition_text("id", id))));
-    let query = format!("kind:log ({words}) {}", others.join(" "));
-    Ok(Some(Mentions { records: found.records, has_more: found.more, query }))
+    let others = Vec::from_iter(ids.iter().map(|id| not_carried_text(id)));
+    let query = format!("{in_values} {}", others.join(" "));
+    Ok(Some(Mentions { records: found.records, has_more: found.more, partial, query }))
+}
+
+/// The condition for the records that do not carry an id. `-id:X` would also exclude those that
+/// mention it under the key `id`.
+fn not_carried_text(id: &str) -> String {
+    let request = condition_text("request_id", id);
+    match CanonicalId::of(id) {
+        Some(CanonicalId::Opaque(_)) => format!("-{request}"),
+        _ => format!("-{request} -{}", condition_text("trace_id", id)),
+    }
 }

@@ -419,10 +419,17 @@ impl<'a> Waterfall<'a> {
         }
     }
 
-    /// The logs that mention an id of the journey, and are not in its tree.
+    /// The records that mention an id of the journey, and are not in its tree.
     fn mention_lines(&self) -> Vec<String> {
         let Some(mentions) = &self.journey.mentions else { return Vec::new() };
-        let count = plural(mentions.records.len() as u64, "log");
+        let unsearched = mentions.partial.then(|| {
+            shown(&format!("attributes were not searched in time for its id: {}", mentions.query))
+        });
+        if mentions.records.is_empty() {
+            return Vec::from_iter(unsearched);
+        }
+        let noun = if mentions.records.iter().any(Record::is_span) { "record" } else { "log" };
+        let count = plural(mentions.records.len() as u64, noun);
         let more = if mentions.has_more { "more than " } else { "" };
         let is_wanted = |record: &&Record| match self.look.logs {
             Logs::All => true,
@@ -445,6 +452,7 @@ impl<'a> Waterfall<'a> {
         if mentions.has_more {
             lines.push(shown(&format!("  this query finds all: {}", mentions.query)));
         }
+        lines.extend(unsearched);
         lines
     }
 

@@ -20,7 +20,7 @@ use crate::model::{
     DictionaryBuilder, DictionaryView, IdHash, IdTerm, Record, RecordId, RecordsView, Signal,
     Tenant, UnixNanos, record_batches,
 };
-use crate::predicate::Predicate;
+use crate::predicate::{Predicate, hash_of_id_word};
 use crate::wal::{DecodedRequest, Frame, RawRequest, SharedDecoder};
 
 /// Small batches are coalesced up to this many rows, so that a query reads few of them.
@@ -48,6 +48,8 @@ pub(crate) struct MemBatch {
     fields: OnceLock<FieldCounts>,
     /// Built at the second search for words, because it costs more than one scan.
     words: OnceLock<WordFilter>,
+    /// Built at the first search for an id in every value.
+    id_words: OnceLock<WordFilter>,
     was_searched: AtomicBool,
 }
 
@@ -80,6 +82,7 @@ impl MemBatch {
             ids,
             fields: OnceLock::new(),
             words: OnceLock::new(),
+            id_words: OnceLock::new(),
             was_searched: AtomicBool::new(false),
         }
     }
@@ -182,9 +185,10 @@ impl MemBatch {
         let words = predicate.required_words();
         match predicate {
             _ if !words.is_empty() => {
-                let filter = || self.words.get_or_init(|| WordFilter::of(&self.view()));
+                let filter = || self.words.get_or_init(|| WordFilter::of_texts(&self.view()));
                 self.was_searched.swap(true, Ordering::Relaxed).then(|| filter().rows_with(&words))
             }
+            Predicate::AnyValue(test) => test.id_word().map(|word| self.rows_with_id_word(word)),
             Predicate::And(all) => all.iter().find_map(|condition| self.narrow(condition)),
             Predicate::Or(any) => {
                 let mut rows = Vec::new();
@@ -202,6 +206,17 @@ impl MemBatch {
             }
             _ => None,
         }
+    }
+
+    /// The rows that may have an id word in a text, in another value, or as an id, ascending.
+    fn rows_with_id_word(&self, word: &str) -> Vec<u32> {
+        let texts = self.words.get_or_init(|| WordFilter::of_texts(&self.view()));
+        let values = self.id_words.get_or_init(|| WordFilter::of_id_words(&self.view()));
+        let mut rows = [texts, values].map(|filter| filter.rows_with(&[word])).concat();
+        rows.extend(hash_of_id_word(word).into_iter().flat_map(|hash| self.rows_of_key(hash)));
+        rows.sort_unstable();
+        rows.dedup();
+        rows
     }
 
     fn rows_of_key(&self, wanted: IdHash) -> impl Iterator<Item = u32> {
@@ -249,6 +264,7 @@ impl MemBatch {
             ids,
             fields: OnceLock::new(),
             words: OnceLock::new(),
+            id_words: OnceLock::new(),
             was_searched: AtomicBool::new(false),
         })
     }

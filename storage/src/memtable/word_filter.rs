@@ -5,7 +5,7 @@ use std::ops::Range;
 use twox_hash::XxHash3_64;
 
 use crate::model::{RecordsView, for_each_term};
-use crate::predicate::for_each_text;
+use crate::predicate::{for_each_id_word, for_each_text};
 
 const BLOCK_ROWS: usize = if cfg!(test) { 2 } else { 64 };
 /// 8 bytes a row. A block with 300 different words matches 1 of 100 others.
@@ -18,16 +18,28 @@ pub(super) struct WordFilter {
 }
 
 impl WordFilter {
-    pub(super) fn of(view: &RecordsView<'_>) -> WordFilter {
-        let mut blocks = vec![[0; BLOCK_SLOTS]; view.len().div_ceil(BLOCK_ROWS)];
-        for row in 0..view.len() {
-            let mut add = |word: &str| {
-                let (slot, bits) = place(word);
-                blocks[row / BLOCK_ROWS][slot] |= bits;
-            };
-            for_each_text(view, row, |text| for_each_term(text, &mut add));
+    /// The filter of the terms of texts.
+    pub(super) fn of_texts(view: &RecordsView<'_>) -> WordFilter {
+        WordFilter::build(view.len(), |rows, block| {
+            for row in rows {
+                for_each_text(view, row, |text| for_each_term(text, |term| add(block, term)));
+            }
+        })
+    }
+
+    /// The filter of the id words of other values.
+    pub(super) fn of_id_words(view: &RecordsView<'_>) -> WordFilter {
+        WordFilter::build(view.len(), |rows, block| {
+            for_each_id_word(view, rows, |word| add(block, word));
+        })
+    }
+
+    fn build(rows: usize, fill: impl Fn(Range<usize>, &mut [u64; BLOCK_SLOTS])) -> WordFilter {
+        let mut blocks = vec![[0; BLOCK_SLOTS]; rows.div_ceil(BLOCK_ROWS)];
+        for (number, block) in blocks.iter_mut().enumerate() {
+            fill(number * BLOCK_ROWS..rows.min((number + 1) * BLOCK_ROWS), block);
         }
-        WordFilter { blocks, rows: view.len() }
+        WordFilter { blocks, rows }
     }
 
     /// The rows that may have all of these terms, ascending.
@@ -41,6 +53,11 @@ impl WordFilter {
         };
         (0..self.blocks.len()).filter(has_all).flat_map(rows).collect()
     }
+}
+
+fn add(block: &mut [u64; BLOCK_SLOTS], word: &str) {
+    let (slot, bits) = place(word);
+    block[slot] |= bits;
 }
 
 /// The slot of a word, and its four bits there.

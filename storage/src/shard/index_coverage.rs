@@ -48,6 +48,9 @@ pub(super) struct IndexCoverage {
     /// Whether the index has the path of a request also without its query.
     #[serde(default)]
     pub(super) paths: bool,
+    /// Whether the index has the id words of all values.
+    #[serde(default)]
+    pub(super) id_words: bool,
     /// What follows the digits of its numbers, such as `ms`; none if there are too many to list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) number_endings: Option<BTreeSet<String>>,
@@ -97,6 +100,7 @@ impl IndexCoverageBuilder {
             beside_bodies: true,
             keys: false,
             paths: true,
+            id_words: true,
             number_endings: None,
             resources: all.then(|| self.resources.into_iter().collect()),
         }

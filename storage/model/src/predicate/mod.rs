@@ -12,6 +12,7 @@ mod every_value;
 mod facet;
 mod id_set;
 mod id_values;
+mod id_words;
 mod literal;
 mod matched_texts;
 mod number_test;
@@ -56,6 +57,7 @@ use evaluate::{form_holds, severity_number_holds, word_holds};
 pub use evaluate::{holds, resource_test_holds};
 pub use facet::{Facet, FacetValues, deciding};
 pub use id_values::identity;
+pub use id_words::{for_each_id_word, hash_of_id_word};
 pub use literal::{
     Literal, byte_count, duration_ns, length_of_time, number, quantity_in, time, unit_ns,
 };
@@ -93,7 +95,7 @@ pub enum Predicate {
     /// A test on the record's texts: body or span name, status message, event names, exception and
     /// event texts.
     Text(TextTest),
-    /// A test on every value of the record. No index narrows it.
+    /// A test on every value of the record. Indexes narrow it by its [`TextTest::id_word`].
     AnyValue(TextTest),
     /// A test on one field.
     Field {

@@ -71,6 +71,15 @@ const IDS: [&str; 6] = [
 /// A trace, its low half as a trace of its own, and a span.
 const MORE_IDS: [&str; 3] =
     ["02020202020202025af7183fb1d4cf5f", "00000000000000005af7183fb1d4cf5f", "0303030303030303"];
+/// Words of texts, attributes, request ids, trace ids, span ids and links.
+const ID_WORDS: [&str; 6] = [
+    "card51",
+    "2f6f0b1c2d3e",
+    "7d3f9a5211c04f0e9a7b2f6f0b1c2d3e",
+    "6554734444506566495",
+    MORE_IDS[0],
+    MORE_IDS[2],
+];
 const KEYS: [&str; 3] = ["code", "route", "tags"];
 
 #[derive(Clone, Debug)]
@@ -235,6 +244,8 @@ fn any_single_predicate() -> impl Strategy<Value = Predicate> {
         Just(Predicate::IsRoot),
         Just(Predicate::HasException),
         Just(Predicate::AnyValue(TextTest::Prefix("a".to_owned()))),
+        prop::sample::select(&ID_WORDS[..])
+            .prop_map(|word| Predicate::AnyValue(TextTest::Word(word.to_owned()))),
         Just(Predicate::HasResource),
         prop::sample::select(&[IdKind::Any, IdKind::Request, IdKind::Trace][..])
             .prop_map(Predicate::HasId),

@@ -16,11 +16,11 @@ use tantivy::{IndexSettings, TantivyDocument};
 
 use super::body_words::is_exact;
 use super::words::WordsBuilder;
-use super::{META_FILE, schema, tokenizers, words_beside_bodies};
+use super::{META_FILE, number_words, schema, tokenizers, words_beside_bodies};
 use crate::model::conventions::{PATH, without_query};
 use crate::model::id_terms::for_each_linked_trace;
 use crate::model::{AttributeColumn, CanonicalId, ColumnValue, IdHash, RecordsView, Value, Within};
-use crate::predicate::for_each_indexed_text;
+use crate::predicate::{for_each_id_word, for_each_indexed_text};
 use crate::shard::ShardError;
 use crate::shard::fingerprint_index::{
     FieldKey, Fingerprint, FingerprintIndexBuilder, FingerprintIndexLayout,
@@ -32,6 +32,7 @@ use crate::shard::index_coverage::{
 use crate::shard::postings::TermPlace;
 use crate::shard::sections::Sections;
 use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
+use crate::shard::word_terms::truncated;
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -84,6 +85,7 @@ impl IndexBuilder {
     pub(in crate::shard) fn add(&mut self, view: &RecordsView<'_>) {
         self.summary.add(view);
         view.resource().into_iter().for_each(|resources| self.cover.add_resources(resources));
+        let numbers = number_words();
         let mut start = 0;
         while start < view.len() {
             let left_in_page = self.pages.rows_left(self.rows) as usize;
@@ -91,6 +93,9 @@ impl IndexBuilder {
             for column in view.attribute_columns() {
                 self.add_column(column, page.clone());
             }
+            for_each_id_word(view, page.clone(), |word| {
+                self.pages.add(Fingerprint::of_value(numbers, truncated(word)), self.rows);
+            });
             start = page.end;
             self.add_rows(view, page);
             self.scopes.clear();

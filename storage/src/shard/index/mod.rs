@@ -33,7 +33,8 @@ use crate::model::{
     IdHash, IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
 use crate::predicate::{
-    Comparison, Field, FieldTest, Literal, Predicate, TextTest, json_holds, resource_test_holds,
+    Comparison, Field, FieldTest, Literal, Predicate, TextTest, hash_of_id_word, json_holds,
+    resource_test_holds,
 };
 
 pub(crate) use body_words::BodyWords;
@@ -65,7 +66,8 @@ fn schema() -> (Schema, Fields) {
     (builder.build(), fields)
 }
 
-/// The field under which words that are numbers are indexed.
+/// The field under which words that are numbers are indexed, and the id words of all values. A
+/// field of a line has the same words as the line, so these take no further space.
 fn number_words() -> FieldKey {
     FieldKey::of_column("")
 }
@@ -279,11 +281,11 @@ impl ShardIndex {
                 Candidates::All if self.cover.keys => self.narrow_by_keys(field, test),
                 rows => Ok(rows),
             },
+            Predicate::AnyValue(test) => self.narrow_any_value(test, words),
             Predicate::Id(test) => self.rows_with(test.terms().iter().flat_map(IdTerm::keys)),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::All
             | Predicate::Not(_)
-            | Predicate::AnyValue(_)
             | Predicate::Signal(_)
             | Predicate::HasId(_)
             | Predicate::HasResource
@@ -316,6 +318,21 @@ impl ShardIndex {
             }
         }
         Ok(Candidates::Rows(merged.or(&RowRanges::of_ranges(pending))))
+    }
+
+    /// Rows that may have the id word of a test in a text, in another value, or as an id.
+    fn narrow_any_value(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {
+        let Some(word) = test.id_word().filter(|_| self.cover.id_words) else {
+            return Ok(Candidates::All);
+        };
+        let mut rows = self.narrow_text(&TextTest::Word(word.to_owned()), words)?;
+        if !is_number(truncated(word)) {
+            rows = rows.or(self.find(Fingerprint::of_value(number_words(), truncated(word)))?);
+        }
+        if let Some(hash) = hash_of_id_word(word) {
+            rows = rows.or(self.find(Fingerprint::of_id(hash))?);
+        }
+        Ok(rows)
     }
 
     fn narrow_text(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {

@@ -76,7 +76,8 @@ fn write(journey: &Journey, mut text: Text) -> String {
     let hubs =
         journey.hubs.iter().map(|hub| format!("{} was not followed: {}", hub.id, hub.reason));
     let mentions = journey.mentions.iter().map(|it| {
-        format!("logs outside of the tree mention its id; `search` finds them with {}", it.query)
+        let verb = if it.records.is_empty() { "may mention" } else { "mention" };
+        format!("records outside of the tree {verb} its id; `search` finds them with {}", it.query)
     });
     text.finish(&Vec::from_iter(hubs.chain(mentions)), &(&journey.completeness).into())
 }

@@ -1,4 +1,4 @@
-// Lists the logs that mention an id of a journey and are not in its tree.
+// Lists the records that mention an id of a journey and are not in its tree.
 
 import { Link } from "@tanstack/react-router";
 import type { JourneyHead } from "../api";
@@ -22,17 +22,21 @@ interface MentionsProps {
 
 export function Mentions({ head, model, onFilter }: MentionsProps) {
   if (!head.mentions) return null;
-  const { records, has_more: hasMore, query } = head.mentions;
+  const { records, has_more: hasMore, partial, query } = head.mentions;
   const errors = records.filter((log) => ["error", "fatal"].includes(levelOf(log))).length;
+  const noun = records.some((record) => record.kind === "span") ? "record" : "log";
+  const amount = `${hasMore ? "more than " : ""}${counted(records.length, noun)}`;
   const ids = [...head.request_ids, ...head.trace_ids];
   const from = new Date(Date.parse(head.start) - MARGIN_MS).toISOString();
   const to = new Date(Date.parse(head.end) + MARGIN_MS).toISOString();
   return (
     <details className="flex-none px-4 pb-1.5 text-sm">
       <summary className="cursor-pointer text-muted">
-        Its id is also mentioned in {hasMore && "more than "}
-        {counted(records.length, "log")}
+        {records.length > 0
+          ? `Its id is also mentioned in ${amount}`
+          : "No other message mentions its id"}
         {errors > 0 && <span className="font-medium text-error">, {counted(errors, "error")}</span>}
+        {partial && ". Attributes were not searched in time"}
       </summary>
       <ol className="my-1 max-h-60 divide-y divide-line overflow-auto rounded-md border border-line bg-surface">
         {records.map((log) => (

@@ -1,4 +1,4 @@
-// Finds where a log mentions an id of a journey.
+// Finds where a record mentions an id of a journey.
 
 import type { LogOrSpan, Value } from "../api";
 import { valueText } from "../text/value";
