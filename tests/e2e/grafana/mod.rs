@@ -216,6 +216,34 @@ fn the_counters_of_spans_outlive_a_crash_and_a_deletion() {
 }
 
 #[test]
+fn a_parameter_that_would_change_the_answer_is_read_or_refused() {
+    let server = shop();
+    let trace = format!("traces/{}", trace_id('a'));
+    for (path, name) in [
+        (format!("/tempo/api/v2/{trace}?q={{status=error}}&keep_hierarchy=true"), "filter"),
+        (format!("/tempo/api/v2/{trace}?span_pruning_min_spans=2"), "span_pruning_min_spans"),
+        ("/tempo/api/search?service.name=web".to_owned(), "service.name"),
+        ("/loki/api/v1/query_range?query={}&shards=0_of_2".to_owned(), "shards"),
+        ("/loki/api/v1/index/volume?query={}&aggregateBy=label".to_owned(), "aggregateBy"),
+        (format!("/jaeger/api/{trace}?raw=true"), "raw"),
+        (format!("/jaeger/api/v3/{trace}?rawTraces=true"), "raw_traces"),
+        ("/jaeger/api/v3/traces?query.serviceName=web&query.filter={}".to_owned(), "query.filter"),
+    ] {
+        let answer = ask(&server.url(), &path);
+        assert!(answer.status == 400 && answer.text().contains(name), "{path}: {}", answer.text());
+    }
+
+    let get = |path: &str| ask(&server.url(), path).expect(200);
+    let whole = get(&format!("/tempo/api/v2/{trace}"));
+    assert_eq!(get(&format!("/tempo/api/v2/{trace}?span_pruning=true&q={{}}")), whole);
+    get(&format!("/jaeger/api/{trace}?raw=false"));
+    assert_ne!(get("/tempo/api/search?q={}")["traces"], json!([]));
+    assert_eq!(get("/tempo/api/search?q={}&since=1h")["traces"], json!([]));
+    let names = get("/tempo/api/v2/search/tags?scope=resource&limit=1");
+    assert_eq!(names["scopes"][0]["tags"], json!(["service.name"]));
+}
+
+#[test]
 fn every_route_needs_the_scope_read_and_limits_hold() {
     let server = shop();
     let deep = "(".repeat(10_000);

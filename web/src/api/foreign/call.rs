@@ -116,8 +116,8 @@ impl Call {
         names: &[&'static str],
         instead: &str,
     ) -> Result<(), ApiError> {
-        match names.iter().find(|name| self.get(name).is_some_and(|it| !["0", "0s"].contains(&it)))
-        {
+        const UNSET: [&str; 3] = ["0", "0s", "false"];
+        match names.iter().find(|name| self.get(name).is_some_and(|it| !UNSET.contains(&it))) {
             Some(name) => Err(self.invalid(name, &format!("it is not supported: {instead}"))),
             None => Ok(()),
         }

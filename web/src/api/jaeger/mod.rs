@@ -124,7 +124,13 @@ async fn shown(views: Vec<TraceView>, warnings: Vec<String>, is_v3: bool) -> Ans
     Ok(response::json(move || json!({"result": otlp::json(&otlp::traces_data(&spans))})).await)
 }
 
+/// A raw trace has only the spans that were sent, as they were sent (`raw_traces` in jaeger-idl).
+fn refuse_raw(call: &Call) -> Result<(), ApiError> {
+    call.refuse(&["raw", "raw_traces", "query.raw_traces"], "leave it out to get the journey")
+}
+
 async fn trace(call: Call, is_v3: bool) -> Answer {
+    refuse_raw(&call)?;
     let id = call.required("id")?;
     let view = call.engine.trace_view(&call.tenant, id).await?;
     shown(vec![view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?], Vec::new(), is_v3)
@@ -132,6 +138,8 @@ async fn trace(call: Call, is_v3: bool) -> Answer {
 }
 
 async fn search(call: Call, is_v3: bool) -> Answer {
+    refuse_raw(&call)?;
+    call.refuse(&["query.filter"], "use `query.attributes`")?;
     let (views, warnings) = traces(&call, if is_v3 { &V3 } else { &OLD }).await?;
     shown(views, warnings, is_v3).await
 }

@@ -97,10 +97,18 @@ fn volume_labels(call: &Call, query: &LogQl) -> Vec<String> {
     labels.into_iter().collect()
 }
 
+/// Whether a volume is that of each name of a label, and not of each series.
+fn is_by_name(call: &Call) -> Result<bool, ApiError> {
+    match call.get("aggregateBy") {
+        None | Some("series") => Ok(false),
+        Some("labels") => Ok(true),
+        Some(_) => Err(call.invalid("aggregateBy", "use series or labels")),
+    }
+}
+
 pub(super) async fn volume(call: Call) -> Answer {
     let (query, (_, end)) = (query(&call).await?, call.range_ns(HOURS)?);
-    let (labels, is_by_name) =
-        (volume_labels(&call, &query), call.get("aggregateBy") == Some("labels"));
+    let (labels, is_by_name) = (volume_labels(&call, &query), is_by_name(&call)?);
     let has_targets = call.get("targetLabels").is_some();
     let by = Some(labels.clone()).filter(|it| !it.is_empty() && (has_targets || !is_by_name));
     let found = totals(&call, query, by, true).await?;
@@ -121,7 +129,7 @@ pub(super) async fn volume(call: Call) -> Answer {
 }
 
 pub(super) async fn volumes(call: Call) -> Answer {
-    if call.get("aggregateBy") == Some("labels") {
+    if is_by_name(&call)? {
         return Err(call.invalid("aggregateBy", "it is not supported over time: use index/volume"));
     }
     let (query, times) = (query(&call).await?, call.sample_times()?);

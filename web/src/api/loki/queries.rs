@@ -58,6 +58,7 @@ pub(super) fn vector(all: Vec<LokiSeries>) -> Data<Vec<Value>> {
 }
 
 pub(super) async fn range(call: Call) -> Answer {
+    refuse_shards(&call)?;
     let query = parsed(&call, Some(call.required("query")?)).await?;
     if query.is_metric() {
         let (series, warnings) = series(&call, query, call.sample_times()?).await?;
@@ -79,6 +80,7 @@ pub(super) async fn range(call: Call) -> Answer {
 }
 
 pub(super) async fn instant(call: Call) -> Answer {
+    refuse_shards(&call)?;
     let query = parsed(&call, Some(call.required("query")?)).await?;
     let time_ns = call.time_ns("time")?.unwrap_or(UnixNanos::now().saturating_i64());
     if !query.is_metric() {
@@ -90,6 +92,11 @@ pub(super) async fn instant(call: Call) -> Answer {
     let times = query.instant(time_ns);
     let (series, warnings) = series(&call, query, times).await?;
     Ok(success(warnings, || vector(series)).await)
+}
+
+/// A client that asks for each share of the streams would add up several whole answers.
+fn refuse_shards(call: &Call) -> Result<(), ApiError> {
+    call.refuse(&["shards"], "send one query for all streams")
 }
 
 /// The first lines of the time range, how their labels are read, and why some are missing.

@@ -47,6 +47,9 @@ async fn parsed(call: &Call) -> Result<TraceQl, ApiError> {
 fn range(call: &Call) -> Result<(Option<UnixNanos>, Option<UnixNanos>), ApiError> {
     let [start, end] =
         [call.time_ns("start")?, call.time_ns("end")?].map(|it| it.filter(|it| *it > 0));
+    let since = call.duration_ns("since")?;
+    let until = || end.unwrap_or(i64::MAX).min(UnixNanos::now().saturating_i64());
+    let start = start.or(since.map(|since| (until() - since).max(0)));
     Ok((
         start.map(UnixNanos::from_column),
         end.map(|end| UnixNanos::from_column(end.saturating_add(1))),

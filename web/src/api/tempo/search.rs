@@ -14,6 +14,7 @@ use super::span_sets::{Matches, SpanSet, SpanSets};
 use super::{jobs, key_value, parsed};
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
+use crate::error::ApiError;
 
 /// The traces of an answer and the spans of each, by default.
 const TRACES: usize = 20;
@@ -23,6 +24,7 @@ const JOURNEYS_AT_ONCE: usize = 4;
 
 pub(super) async fn search(call: Call) -> Answer {
     call.refuse(&["tags", "minDuration", "maxDuration"], "write the condition in `q`")?;
+    refuse_bare_tags(&call)?;
     let (query, keys) = (Arc::new(parsed(&call).await?), Arc::new(call.keys(range(&call)?).await?));
     if query.is_metrics() {
         return Err(
@@ -47,6 +49,28 @@ pub(super) async fn search(call: Call) -> Answer {
     found.sort_by_key(|trace| std::cmp::Reverse(trace.start_ns));
     Ok(response::json(move || json!({"traces": described(found), "metrics": jobs(&warnings)}))
         .await)
+}
+
+/// Without a query and a time range, Tempo reads each unknown parameter as a tag that spans must
+/// have (`ParseSearchRequest` in its `pkg/api/http.go`).
+fn refuse_bare_tags(call: &Call) -> Result<(), ApiError> {
+    const KNOWN: [&str; 8] = [
+        "limit",
+        "spss",
+        "since",
+        "tags",
+        "minDuration",
+        "maxDuration",
+        "timeout",
+        "allow_partial",
+    ];
+    if ["q", "query", "start", "end"].iter().any(|name| call.get(name).is_some()) {
+        return Ok(());
+    }
+    let is_tag = |(name, value): &&(String, String)| !value.is_empty() && !KNOWN.contains(&&**name);
+    let Some((name, value)) = call.parameters().iter().find(is_tag) else { return Ok(()) };
+    let hint = "it is not supported: write the condition in `q`".to_owned();
+    Err(ApiError::Parameter { name: "tags", value: format!("{name}={value}"), hint })
 }
 
 /// A trace of the answer.

@@ -68,12 +68,15 @@ pub(super) async fn names(call: Call, has_scopes: bool) -> Answer {
     scopes.retain(|(name, tags)| {
         !tags.is_empty() && asked.map_or(has_scopes || *name != "intrinsic", |it| it == *name)
     });
-    let answer = match has_scopes {
-        true => {
-            let scopes = scopes.iter().map(|(name, tags)| json!({"name": name, "tags": tags}));
-            json!({"scopes": Vec::from_iter(scopes)})
-        }
-        false => json!({"tagNames": BTreeSet::from_iter(scopes.iter().flat_map(|(_, tags)| tags))}),
+    // The limit is that of each scope ("Search tags V2" in Tempo's HTTP API).
+    let is_limited = call.get("limit").is_some_and(|limit| limit != "0");
+    let limit = if is_limited { call.limit("limit", usize::MAX)? } else { usize::MAX };
+    let answer = if has_scopes {
+        let scope = |(name, tags): &(&str, Vec<&str>)| json!({"name": name, "tags": tags[..tags.len().min(limit)]});
+        json!({"scopes": Vec::from_iter(scopes.iter().map(scope))})
+    } else {
+        let names = BTreeSet::from_iter(scopes.iter().flat_map(|(_, tags)| tags));
+        json!({"tagNames": Vec::from_iter(names.into_iter().take(limit))})
     };
     Ok(response::json(|| answer).await)
 }

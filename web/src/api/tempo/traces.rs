@@ -27,6 +27,7 @@ struct TraceResponse {
 }
 
 pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
+    refuse_selection(&call)?;
     let id = call.required("id")?;
     let view = call.engine.trace_view(&call.tenant, id).await?;
     let view = view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?;
@@ -51,6 +52,22 @@ pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
         }
     };
     Ok(response::json(answer).await)
+}
+
+/// Refuses the parameters with which Tempo returns a part of a trace ("Query V2" in its HTTP API).
+/// `keep_hierarchy` and the depths only extend the matches of `q`. Grafana sends `span_pruning=true`
+/// by default (grafana-tempo-datasource, `pkg/tempo/trace.go`), so only its options are refused.
+fn refuse_selection(call: &Call) -> Result<(), ApiError> {
+    let is_empty = |filter: &str| filter.chars().all(|it| it.is_whitespace() || "{}".contains(it));
+    if !call.all("q").all(is_empty) {
+        return Err(call.invalid("q", "a filter on one trace is not supported: leave it out"));
+    }
+    if call.get("span_pruning") == Some("false") {
+        return Ok(());
+    }
+    let options =
+        ["span_pruning_group_by", "span_pruning_min_spans", "span_pruning_max_parent_depth"];
+    call.refuse(&options, "leave it out to get each span")
 }
 
 /// Unlike OTLP, the JSON of protobuf has ids in base64 and the values of enums by name.
