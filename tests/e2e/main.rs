@@ -43,6 +43,7 @@ mod help_examples;
 mod hostile;
 mod hostile_clients;
 mod hostile_text;
+mod independence;
 mod ingest;
 mod interop;
 mod journey;
