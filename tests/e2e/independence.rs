@@ -193,6 +193,12 @@ fn the_column_of_a_join_by_name_has_the_value_of_either_side() {
         ("j.k FROM (a FULL JOIN b USING (k)) j ORDER BY 1", "1 2 3"),
         ("sum(k) FROM (SELECT * FROM a FULL JOIN b USING (k))", "6"),
         ("z FROM c WHERE k IN (SELECT k FROM a FULL JOIN b USING (k))", "c3"),
+        (
+            "z FROM c WHERE NOT EXISTS (SELECT 1 FROM a JOIN b USING (k) WHERE k = 3) ORDER BY z",
+            "c3 c4",
+        ),
+        ("k::text FROM a FULL JOIN b USING (k) WHERE k IN (3, 4)", "3"),
+        ("* FROM b LEFT JOIN a USING (k) WHERE a.k IS NULL", "3,b3,"),
         ("x FROM a NATURAL LEFT JOIN (SELECT 1 n WHERE false) d ORDER BY x", "a1 a2"),
         ("service FROM spans FULL JOIN logs USING (service)", "cart"),
     ] {

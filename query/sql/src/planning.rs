@@ -1,6 +1,8 @@
 //! Makes the logical plan of a statement: DataFusion plans it, and then each step gets the numbers
 //! of mixed values and the checks of its sums.
 
+use std::sync::Arc;
+
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{LogicalPlan, Union};
@@ -9,7 +11,8 @@ use datafusion::sql::parser::Statement;
 
 use crate::numbers::{self, Widening};
 use crate::untyped::Untyped;
-use crate::{mixed_types, syntax, using_joins};
+use crate::using_joins::{self, UsingPlanner};
+use crate::{mixed_types, syntax};
 
 /// Plans a statement on the tables of a context.
 pub(crate) async fn plan(
@@ -18,7 +21,7 @@ pub(crate) async fn plan(
     widening: Widening,
 ) -> Result<LogicalPlan> {
     let mut statement = statement.clone();
-    using_joins::nest(&mut statement);
+    context.register_relation_planner(Arc::new(UsingPlanner::prepare(&mut statement)))?;
     if let Ok(plan) = context.state().statement_to_plan(statement.clone()).await {
         return finished(plan, None, widening);
     }

@@ -20,7 +20,6 @@ use crate::columns::{KeyPlace, key_name};
 use crate::json;
 use crate::live_values::LiveValues;
 use crate::memory::PlanMemory;
-use crate::using_joins::UsingPlanner;
 
 /// The context in which a statement is planned and run.
 pub(crate) fn context(memory: &Arc<PlanMemory>) -> Result<SessionContext> {
@@ -40,7 +39,6 @@ pub(crate) fn context(memory: &Arc<PlanMemory>) -> Result<SessionContext> {
         .with_config(config)
         .with_runtime_env(runtime(memory)?)
         .with_expr_planners(planners)
-        .with_relation_planners(vec![Arc::new(UsingPlanner)])
         .with_scalar_functions(scalar)
         .with_aggregate_functions(SessionStateDefaults::default_aggregate_functions())
         .with_window_functions(SessionStateDefaults::default_window_functions())

@@ -1,20 +1,21 @@
 //! Gives a join with `USING (k)`, or a NATURAL one, the column `k` that SQL defines: the value of
 //! whichever side has the row.
 //!
-//! DataFusion 55 keeps only `a.k` and `b.k`. It reads `k` as the first of them in the schema
-//! (`normalize_with_schemas_and_ambiguity_check` in datafusion-common), and `*` as the first in the
-//! alphabet (`exclude_using_columns` in datafusion-expr). In an outer join either may be NULL
-//! (<https://github.com/apache/datafusion/issues/22881>).
+//! DataFusion 55 keeps only the *own* columns `a.k` and `b.k`. It reads `k` as the first of them in
+//! the schema (`normalize_with_schemas_and_ambiguity_check` in datafusion-common), and `*` as the
+//! first in the alphabet (`exclude_using_columns` in datafusion-expr). In an outer join either may
+//! be NULL (<https://github.com/apache/datafusion/issues/22881>).
 //!
-//! So the join gets a third, *merged* column, which comes first in both orders. Equal names are
-//! ambiguous unless one join with USING compares them all. A *marker* is such a join. It only tells
-//! the planner these columns, and is removed from the finished plan.
+//! So the join gets a *merged* column, which comes first in both orders, and keeps only the own
+//! columns that the statement names. Equal names are ambiguous unless one join with USING compares
+//! them all. A *marker* is such a join. It only tells the planner these columns, and is removed
+//! from the finished plan.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{Column, NullEquality, Result, TableReference, plan_err};
+use datafusion::common::{Column, DFSchema, NullEquality, Result, TableReference, plan_err};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::planner::{
     PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning,
@@ -23,27 +24,113 @@ use datafusion::logical_expr::{
     Expr, Join, JoinConstraint, JoinType, LogicalPlan, LogicalPlanBuilder, Projection, lit,
 };
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{self, JoinOperator, TableFactor, TableWithJoins};
+use datafusion::sql::sqlparser::ast::SelectItemQualifiedWildcardKind::ObjectName;
+use datafusion::sql::sqlparser::ast::{
+    self, JoinOperator, SelectItem, TableFactor, TableWithJoins,
+};
 
-use crate::statement::query_of;
+use crate::statement::{plain_name, query_of};
 use crate::walk::{Part, walk};
 
-/// The table of a merged column is named `(a,b)`, which sorts before all letters and digits.
-const MERGED_START: char = '(';
+/// Plans the joins by name of one statement.
+#[derive(Debug, Default)]
+pub(crate) struct UsingPlanner {
+    /// The tables and columns of names such as `a.k`. `a.*` has no column.
+    qualified: BTreeSet<(String, Option<String>)>,
+    /// The names without a table in the SELECTs that have such a join.
+    bare: BTreeSet<String>,
+}
 
-/// Puts each list of tables with such a join into parentheses. DataFusion shows no other joins to
-/// [`UsingPlanner`].
-pub(crate) fn nest(statement: &mut Statement) {
-    let Some(query) = query_of(statement) else { return };
-    walk(query, &mut |part| {
-        let Part::Select(select) = part else { return };
+impl UsingPlanner {
+    /// Also puts each list of tables with such a join into parentheses, because DataFusion shows no
+    /// other joins to a planner.
+    pub(crate) fn prepare(statement: &mut Statement) -> UsingPlanner {
+        let mut planner = UsingPlanner::default();
+        let Some(query) = query_of(statement) else { return planner };
+        walk(query, &mut |part| match part {
+            Part::Select(select) => planner.add_select(select),
+            Part::Expression(expression) => planner.add_qualified(expression),
+            _ => {}
+        });
+        planner
+    }
+
+    fn add_select(&mut self, select: &mut ast::Select) {
+        for item in &select.projection {
+            if let SelectItem::QualifiedWildcard(ObjectName(table), _) = item
+                && let Some(table) = table.0.last().and_then(|part| part.as_ident())
+            {
+                self.qualified.insert((plain_name(table), None));
+            }
+        }
+
+        let mut is_joined = false;
         for from in &mut select.from {
             if from.joins.iter().any(|join| named_join(join).is_some()) {
                 let joins = std::mem::take(&mut from.joins);
                 from.relation = nested(TableWithJoins { relation: from.relation.clone(), joins });
+                is_joined = true;
             }
         }
-    });
+        if is_joined {
+            walk(select, &mut |part| {
+                if let Part::Expression(ast::Expr::Identifier(name)) = part {
+                    self.bare.insert(plain_name(name));
+                }
+            });
+        }
+    }
+
+    fn add_qualified(&mut self, expression: &ast::Expr) {
+        let parts = name_parts(expression);
+        for pair in parts.windows(2) {
+            self.qualified.insert((plain_name(pair[0]), Some(plain_name(pair[1]))));
+        }
+    }
+
+    /// Whether the statement names a column with its table.
+    fn names(&self, column: &Column) -> bool {
+        let Some(table) = &column.relation else { return false };
+        let is_named = |name| self.qualified.contains(&(table.table().to_owned(), name));
+        is_named(None) || is_named(Some(column.name.clone()))
+    }
+
+    /// DataFusion reads a name that several columns have as the column of an enclosing query
+    /// (`sql_identifier_to_expr` in datafusion-sql).
+    fn refuse_hidden(
+        &self,
+        plan: &LogicalPlan,
+        name: &str,
+        context: &mut dyn RelationPlannerContext,
+    ) -> Result<()> {
+        if !self.bare.contains(name) || plan.schema().columns_with_unqualified_name(name).len() < 2
+        {
+            return Ok(());
+        }
+        let identifier = ast::Expr::Identifier(ast::Ident::with_quote('"', name));
+        match context.sql_expr_to_logical_expr(identifier, &DFSchema::empty())? {
+            Expr::OuterReferenceColumn(..) => {
+                plan_err!("a subquery has {name} with and without its table: use only one of these")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The parts of a name such as `a.k` or `a.k[1]`.
+fn name_parts(expression: &ast::Expr) -> Vec<&ast::Ident> {
+    match expression {
+        ast::Expr::Identifier(name) => vec![name],
+        ast::Expr::CompoundIdentifier(names) => names.iter().collect(),
+        ast::Expr::CompoundFieldAccess { root, access_chain } => {
+            let dotted = access_chain.iter().filter_map(|access| match access {
+                ast::AccessExpr::Dot(part) => Some(part),
+                ast::AccessExpr::Subscript(_) => None,
+            });
+            std::iter::once(&**root).chain(dotted).flat_map(name_parts).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Replaces a step that is a marker by its rows.
@@ -57,10 +144,6 @@ pub(crate) fn remove_marker(step: LogicalPlan) -> Transformed<LogicalPlan> {
         other => Transformed::no(other),
     }
 }
-
-/// Plans the joins by name within parentheses.
-#[derive(Debug)]
-pub(crate) struct UsingPlanner;
 
 impl RelationPlanner for UsingPlanner {
     fn plan_relation(
@@ -90,9 +173,11 @@ impl RelationPlanner for UsingPlanner {
             ast::JoinConstraint::Using(names) => listed_names(names, context)?,
             _ => common_names(&left, &right),
         };
-        let mut plan = join_by_names(left, right, kind, &names)?;
-        if alias.is_some() {
-            plan = without_own_columns(plan, &names)?;
+        // The alias of a join hides the names of its tables.
+        let is_named = |column: &Column| alias.is_none() && self.names(column);
+        let plan = join_by_names([left, right], kind, &names, &is_named)?;
+        for name in &names {
+            self.refuse_hidden(&plan, name, context)?;
         }
         Ok(RelationPlanning::Planned(Box::new(PlannedRelation::new(plan, alias))))
     }
@@ -140,63 +225,63 @@ fn common_names(left: &LogicalPlan, right: &LogicalPlan) -> BTreeSet<String> {
 }
 
 fn join_by_names(
-    left: LogicalPlan,
-    right: LogicalPlan,
+    [left, right]: [LogicalPlan; 2],
     kind: JoinType,
     names: &BTreeSet<String>,
+    is_named: &dyn Fn(&Column) -> bool,
 ) -> Result<LogicalPlan> {
     if names.is_empty() {
         return LogicalPlanBuilder::from(left).join_on(right, kind, [lit(true)])?.build();
     }
     let sides = [left.schema().clone(), right.schema().clone()];
     let keys = names.iter().map(Column::from_name).collect();
-    let mut plan = LogicalPlanBuilder::from(left).join_using(right, kind, keys)?.build()?;
+    let joined = LogicalPlanBuilder::from(left).join_using(right, kind, keys)?.build()?;
 
-    let mut merged = Vec::new();
-    for name in names {
-        // The first column of a name is the one that stands for its side.
-        let [left, right] = sides.each_ref().map(|side| side.columns_with_unqualified_name(name));
-        let [left_value, right_value] = [&left[0], &right[0]].map(|it| Expr::Column(it.clone()));
-        let value = match kind {
-            JoinType::Full => coalesce(vec![left_value, right_value]),
-            JoinType::Right => right_value,
-            JoinType::Left if right.iter().min() < left.iter().min() => left_value,
-            _ => continue,
-        };
-        let own = left.iter().chain(&right).filter(|column| !is_merged(column));
-        let tables = Vec::from_iter(own.filter_map(|it| Some(it.relation.as_ref()?.table())));
-        let table = TableReference::bare(format!("{MERGED_START}{})", tables.join(",")));
-        merged.push((left[0].clone(), value.alias_qualified(Some(table), name)));
-    }
-    if !merged.is_empty() {
-        plan = with_merged_columns(plan, &merged)?;
-    }
-    with_marker(plan, names)
-}
-
-fn is_merged(column: &Column) -> bool {
-    column.relation.as_ref().is_some_and(|table| table.table().starts_with(MERGED_START))
-}
-
-/// Puts each merged column before the first one of its name. It replaces those of earlier joins.
-fn with_merged_columns(plan: LogicalPlan, merged: &[(Column, Expr)]) -> Result<LogicalPlan> {
     let mut columns = Vec::new();
-    for column in plan.schema().columns() {
-        let same = merged.iter().find(|(first, _)| first.name == column.name);
-        columns.extend(same.filter(|(first, _)| *first == column).map(|(_, it)| it.clone()));
-        if same.is_none() || !is_merged(&column) {
+    for column in joined.schema().columns() {
+        if !names.contains(&column.name) {
             columns.push(Expr::Column(column));
+            continue;
         }
+        let same = sides.each_ref().map(|side| side.columns_with_unqualified_name(&column.name));
+        let is_first = column == same[0][0];
+        let merged = is_first.then(|| merged_column(&same, kind, is_named)).flatten();
+        let is_kept = is_named(&column) || is_first && merged.is_none();
+        columns.extend(merged);
+        columns.extend(is_kept.then_some(Expr::Column(column)));
     }
-    Projection::try_new(columns, Arc::new(plan)).map(LogicalPlan::Projection)
+    with_marker(LogicalPlan::Projection(Projection::try_new(columns, Arc::new(joined))?), names)
 }
 
-/// Adds a marker, unless each name has only the two columns that the join itself compares.
+/// The merged column for the columns of one name, of which the first stands for each side. None if
+/// that of the left side serves as well.
+fn merged_column(
+    [left, right]: &[Vec<Column>; 2],
+    kind: JoinType,
+    is_named: &dyn Fn(&Column) -> bool,
+) -> Option<Expr> {
+    let all = || left.iter().chain(right);
+    let [left_value, right_value] = [left, right].map(|side| Expr::Column(side[0].clone()));
+    let value = match kind {
+        JoinType::Full => coalesce(vec![left_value, right_value]),
+        JoinType::Right => right_value,
+        JoinType::Inner if all().count() == 2 => return None,
+        _ if all().any(|column| is_named(column) && *column < left[0]) => left_value,
+        _ => return None,
+    };
+
+    // A name such as `(a,b)` sorts before all letters and digits.
+    let tables = [left, right].map(|side| side[0].relation.as_ref().map_or("", |it| it.table()));
+    let table = TableReference::bare(format!("({})", tables.join(",")));
+    Some(value.alias_qualified(Some(table), &left[0].name))
+}
+
+/// Adds a marker if a name has several columns.
 fn with_marker(plan: LogicalPlan, names: &BTreeSet<String>) -> Result<LogicalPlan> {
     let schema = plan.schema().clone();
     let columns = names.iter().flat_map(|name| schema.columns_with_unqualified_name(name));
     let on = Vec::from_iter(columns.map(|it| (Expr::Column(it.clone()), Expr::Column(it))));
-    if on.len() == 2 * names.len() {
+    if on.len() == names.len() {
         return Ok(plan);
     }
     Ok(LogicalPlan::Join(Join {
@@ -210,13 +295,4 @@ fn with_marker(plan: LogicalPlan, names: &BTreeSet<String>) -> Result<LogicalPla
         null_equality: NullEquality::NullEqualsNothing,
         null_aware: false,
     }))
-}
-
-/// Keeps one column of each name. The alias of a join hides the names of its tables.
-fn without_own_columns(plan: LogicalPlan, names: &BTreeSet<String>) -> Result<LogicalPlan> {
-    let mut seen = BTreeSet::new();
-    let mut columns = plan.schema().columns();
-    columns.retain(|column| !names.contains(&column.name) || seen.insert(column.name.clone()));
-    let columns = columns.into_iter().map(Expr::Column).collect();
-    Projection::try_new(columns, Arc::new(plan)).map(LogicalPlan::Projection)
 }
