@@ -48,6 +48,7 @@ fn an_id_finds_the_attribute_of_its_name_beside_the_records_that_carry_it() {
             assert_eq!(texts(&server.search(query)), ["request", "user"], "{query}");
         }
         assert_eq!(texts(&server.search("-id:4711")), ["other"]);
+        assert_eq!(texts(&server.search("needle.id:4711")), ["request"]);
         server.flush();
     }
 }

@@ -56,6 +56,9 @@ const JSON_LOG_NAMES: [(&[&str], Field); 4] = [
 /// values to that field, and queries for them match nearly every record.
 const NEVER_ATTRIBUTES: [&str; 5] = ["timestamp", "level", "message", "service", "service.name"];
 
+/// Any id of a record, and no attribute. So the id index names all shards with a match.
+const ANY_ID: &str = "needle.id";
+
 /// The names of the conventions of a record.
 pub(super) const OF_RECORD: [(&str, Convention); 7] = [
     ("method", conventions::METHOD),
@@ -191,7 +194,7 @@ pub(super) fn target(name: &str) -> Target {
         "status" => Target::Status,
         "has" | "_exists_" => Target::Has,
         "is" => Target::Is,
-        "id" => Target::Id(IdKind::Any),
+        "id" | ANY_ID => Target::Id(IdKind::Any),
         "trace" | "trace_id" | "traceid" | "trace.id" | "traceparent" => Target::Id(IdKind::Trace),
         "span" | "span_id" | "spanid" | "span.id" => Target::Id(IdKind::Span),
         "request" | "request_id" | "requestid" | "request.id" | "x-request-id"
@@ -348,7 +351,7 @@ pub(super) fn own_attribute(name: &str) -> Option<Field> {
         Target::Id(_) | Target::Kind | Target::Status => true,
     };
     let lower = name.to_ascii_lowercase();
-    let is_own = [LINE, LINE_FORM, SEVERITY_TEXT, LABEL, TARGET, STATEMENT_PATTERN]
+    let is_own = [ANY_ID, LINE, LINE_FORM, SEVERITY_TEXT, LABEL, TARGET, STATEMENT_PATTERN]
         .contains(&lower.as_str());
     (is_attribute && !is_own && !NEVER_ATTRIBUTES.contains(&lower.as_str()))
         .then(|| Field::Anywhere(vec![name.to_owned()]))

@@ -46,9 +46,8 @@ impl JourneySource for QueryContext {
         Ok(bulk::reaching(self, seeds)?)
     }
 
-    fn prepare(&self, predicate: &mut Predicate) -> Result<(), SqlError> {
+    fn prepare(&self, predicate: &mut Predicate) {
         self.apply_requests(predicate);
-        Ok(())
     }
 }
 

@@ -71,17 +71,8 @@ pub(crate) fn find(
         return Ok(None);
     }
 
-    let others = Vec::from_iter(ids.iter().map(|id| not_carried_text(id)));
+    let others =
+        Vec::from_iter(ids.iter().map(|id| format!("-{}", condition_text("needle.id", id))));
     let query = format!("{in_values} {}", others.join(" "));
     Ok(Some(Mentions { records: found.records, has_more: found.more, partial, query }))
-}
-
-/// The condition for the records that do not carry an id. `-id:X` would also exclude those that
-/// mention it under the key `id`.
-fn not_carried_text(id: &str) -> String {
-    let request = condition_text("request_id", id);
-    match CanonicalId::of(id) {
-        Some(CanonicalId::Opaque(_)) => format!("-{request}"),
-        _ => format!("-{request} -{}", condition_text("trace_id", id)),
-    }
 }

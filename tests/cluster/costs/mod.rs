@@ -44,7 +44,7 @@ fn count_lookups(cluster: &Cluster, records: u64) {
         let query = cluster.node("query");
         // A node reads the catalog and the small runs of the id index once, after its start.
         query.search("time<2000-01-01");
-        let find = || assert_eq!(query.search(&format!("id:order-{order}")).len(), 6);
+        let find = || assert_eq!(query.search(&format!("needle.id:order-{order}")).len(), 6);
         let [reads, ..] = count("an id, empty cache", &[&query], find);
         // The directory, the footer and the index take one read each. The columns take two or
         // three, depending on where the segment begins in a piece of 64 KiB.

@@ -36,9 +36,8 @@ pub trait JourneySource {
     /// find them.
     fn reaching(&self, seeds: &Seeds) -> Result<Option<(RecordSet, Coverage)>, SqlError>;
 
-    /// Narrows each `id:X` of a predicate to the records that carry the id, if there are any, and
-    /// gives `is:request` and `is:failed` their records.
-    fn prepare(&self, predicate: &mut Predicate) -> Result<(), SqlError>;
+    /// Gives `is:request` and `is:failed` their records.
+    fn prepare(&self, predicate: &mut Predicate);
 }
 
 /// How much of a journey is wanted. Each level includes those before it.

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use needle_query::Query;
 
-use super::{GrepCommand, notes, range};
+use super::{GrepCommand, notes, sent_search, typed_search};
 use crate::cli::arguments::Format;
 use crate::cli::client::{Client, Parameters, Search};
 use crate::cli::output::table::Table;

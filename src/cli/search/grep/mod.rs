@@ -288,10 +288,7 @@ fn sent_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> {
     let Some(start) = typed.range.start.filter(|_| !command.carried_words.is_empty()) else {
         return Ok(typed);
     };
-    let carriers = command
-        .carried_words
-        .iter()
-        .flat_map(|word| ["request_id", "trace_id"].map(|name| condition_text(name, word)));
+    let carriers = command.carried_words.iter().map(|word| condition_text("needle.id", word));
     let any = Vec::from_iter(carriers.chain([format!("timestamp>={start}")]));
     let query = query.text_with(&[any.join(" OR ")]);
     Ok(Search { query, range: TimeRange::default(), ..typed })

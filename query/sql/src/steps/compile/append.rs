@@ -15,7 +15,7 @@ impl Planner<'_> {
     /// The rows of a table, and those of another query for the same time range.
     pub(super) fn append(&self, table: &Plan, appended: &Appended) -> Planned<Plan> {
         let Appended { filter, steps, columns } = appended;
-        let pipeline = Pipeline { filter: self.prepared(filter)?, steps, ..self.pipeline.clone() };
+        let pipeline = Pipeline { filter: self.prepared(filter), steps, ..self.pipeline.clone() };
         let planner = Planner::new(&pipeline, self.inputs);
         let first = self.aligned(table, appended)?;
         let second = planner.aligned(&planner.plan(steps, table.range)?, appended)?;

@@ -189,7 +189,7 @@ impl Planner<'_> {
             Condition::Or(any) => balanced(each(any)?, Expr::or).unwrap_or(lit(false)),
             Condition::Not(inner) => !self.condition(plan, inner)?,
             Condition::Stored(predicate) if plan.has_records() => {
-                let predicate = self.prepared(predicate)?;
+                let predicate = self.prepared(predicate);
                 plan.read(TableColumn::Matches(ColumnPredicate(Arc::new(predicate))))
             }
             Condition::Stored(predicate) => lit(predicate.matches_value(&Scalar::Null)),
@@ -215,10 +215,10 @@ impl Planner<'_> {
     }
 
     /// A predicate as it would run before the first `|`.
-    pub(super) fn prepared(&self, predicate: &Predicate) -> Planned<Predicate> {
+    pub(super) fn prepared(&self, predicate: &Predicate) -> Predicate {
         let mut predicate = predicate.clone();
-        self.inputs.journeys.prepare(&mut predicate)?;
-        Ok(predicate)
+        self.inputs.journeys.prepare(&mut predicate);
+        predicate
     }
 }
 

@@ -26,10 +26,9 @@ impl Planner<'_> {
         conditions: &[&Condition],
     ) -> Planned<()> {
         let required = conditions.iter().filter_map(|condition| required_match(condition));
-        let required = required.map(|predicate| {
-            Ok(Seeds { predicate: self.prepared(&predicate)?, start: None, end: None })
-        });
-        let required = required.collect::<Planned<Vec<Seeds>>>()?;
+        let seeds =
+            |predicate| Seeds { predicate: self.prepared(&predicate), start: None, end: None };
+        let required = Vec::from_iter(required.map(seeds));
         let Some(present) = plan.open_scan().filter(|_| !required.is_empty()).cloned() else {
             return Ok(());
         };

@@ -115,9 +115,8 @@ impl Planner<'_> {
         // In a journey without a match, a relation has the same value wherever a record stands.
         let of_trees = relations.iter().filter(|(_, kinship)| kinship.needs_tree());
         let matches = of_trees.map(|(related, _)| stored_part(related)).collect::<Option<_>>();
-        let trees_with = self.prepared(
-            &matches.filter(|_| !needs_self_time).map_or(Predicate::All, Predicate::Or),
-        )?;
+        let trees_with = self
+            .prepared(&matches.filter(|_| !needs_self_time).map_or(Predicate::All, Predicate::Or));
         let coverage =
             self.inputs.journeys.journeys(&seeds, detail, &trees_with, &mut |trees| {
                 let members = trees.iter().flat_map(|tree| &tree.members);

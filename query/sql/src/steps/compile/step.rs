@@ -155,7 +155,7 @@ impl Planner<'_> {
         for part in plain {
             tested.extend(match part {
                 Condition::Stored(predicate) => {
-                    plan.push_down(self.prepared(predicate)?).map(Condition::Stored)
+                    plan.push_down(self.prepared(predicate)).map(Condition::Stored)
                 }
                 other => Some(other.clone()),
             });

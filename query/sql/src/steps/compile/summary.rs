@@ -78,7 +78,7 @@ impl Planner<'_> {
         let mut results = Vec::new();
         for Pass { filter: own, measure } in all {
             let predicate = match own {
-                Some(own) => Predicate::And(vec![filter.clone(), self.prepared(own)?]),
+                Some(own) => Predicate::And(vec![filter.clone(), self.prepared(own)]),
                 None => filter.clone(),
             };
             let histogram = Histogram { predicate, start, end, buckets, by: by.clone(), measure };
