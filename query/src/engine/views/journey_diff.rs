@@ -78,7 +78,7 @@ impl QueryEngine {
         let own = Scope {
             start: None,
             end: None,
-            ..same.with(&format!("id:{} env:*", listed(&this.id)))?
+            ..same.with(&format!("needle.id:{} env:*", listed(&this.id)))?
         };
         let environments = self.aggregate(tenant, own.table("count() by env")?).await?;
         let environment = environments.rows().next().and_then(|row| row[0].text());

@@ -35,9 +35,6 @@ pub(crate) async fn why(
 ) -> Result<Response, ApiError> {
     let query::Scope { query, start, end } = call.scope("why", parameters.q.as_deref()).await?;
     let end = end.or_else(|| call.web.settings().end_of_files(start));
-    // The silence since the last record counts.
-    let now = query::model::UnixNanos::now();
-    let end = end.or(start.is_some_and(|start| start < now).then_some(now));
     let baseline_start = point("baseline_start", parameters.baseline_start)?;
     let baseline_end = point("baseline_end", parameters.baseline_end)?;
     let request = query::WhyRequest { query, start, end, baseline_start, baseline_end };
