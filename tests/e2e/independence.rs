@@ -85,7 +85,8 @@ fn burst() -> Vec<Value> {
     let first = minutes_ago(59);
     let line = |second: i64| {
         let time = first.checked_add(SignedDuration::from_secs(second)).unwrap().to_string();
-        json!({"time": time, "service": "cart", "msg": "paid", "request_id": format!("req-{second:010}")})
+        let id = format!("req-{second:010}");
+        json!({"time": time, "service": "cart", "msg": "paid", "request_id": id})
     };
     (0..60).map(line).collect()
 }

@@ -302,6 +302,15 @@ impl FingerprintIndexLayout {
         }
         Ok(PageMatch::In(found))
     }
+
+    /// All rows of the pages that have some rows, in a shard of `rows` rows.
+    pub(super) fn whole_pages(&self, some: &RowRanges, rows: u32) -> RowRanges {
+        let pages = |range: &Range<u32>| {
+            let end = range.end.div_ceil(self.page_rows).saturating_mul(self.page_rows);
+            range.start - range.start % self.page_rows..end.min(rows)
+        };
+        RowRanges::of_ranges(some.ranges().iter().map(pages).collect())
+    }
 }
 
 /// Up to 32 bits at a bit offset.

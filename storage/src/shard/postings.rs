@@ -86,6 +86,11 @@ impl Postings {
         }
     }
 
+    /// Whether this row or a later one has a term.
+    pub(super) fn has_from(&self, term: &str, row: u32) -> bool {
+        self.terms.get_index_of(term).is_some_and(|number| self.counts[number].row_end > row)
+    }
+
     /// The frequent terms, each with its number of rows.
     pub(super) fn frequent(&self) -> impl Iterator<Item = (&str, u32)> {
         let terms = self.terms.iter().zip(&self.counts).map(|(term, it)| (&**term, it.rows));

@@ -7,7 +7,7 @@ use needle_query::Query;
 
 use super::{GrepCommand, notes, sent_search, typed_search};
 use crate::cli::arguments::Format;
-use crate::cli::client::{Client, Parameters, Search};
+use crate::cli::client::{Client, Parameters};
 use crate::cli::output::table::Table;
 use crate::exit::ExitStatus;
 

@@ -1,5 +1,5 @@
-//! Evaluates alternatives on one value, as in `user.id:(1 OR 2 OR 3)`. The cost does not grow with the
-//! number of tests for equality.
+//! Evaluates alternatives on one value, as in `user.id:(1 OR 2 OR 3)`. The cost does not grow with
+//! the number of tests for equality.
 
 use std::collections::{HashMap, HashSet};
 

@@ -101,6 +101,7 @@ fn any_scalar() -> impl Strategy<Value = Value> {
         prop_oneof![Just("1"), Just("1.0"), Just("/cart"), Just("x")]
             .prop_map(|text| Value::String(text.to_owned())),
         prop::sample::select(&IDS[..2]).prop_map(|id| Value::String(id.to_owned())),
+        Just(Value::String("for\nCard51".to_owned())),
         any::<bool>().prop_map(Value::Bool),
         Just(Value::Empty),
     ]

@@ -32,7 +32,7 @@ use crate::shard::index_coverage::{
 use crate::shard::postings::TermPlace;
 use crate::shard::sections::Sections;
 use crate::shard::summary::{SUMMARY_FILE, SummaryBuilder};
-use crate::shard::word_terms::truncated;
+use crate::shard::word_terms::{is_number, truncated};
 
 /// tantivy allocates a word table of a part of this size. Here it writes no document, so a small
 /// table saves memory.
@@ -85,7 +85,6 @@ impl IndexBuilder {
     pub(in crate::shard) fn add(&mut self, view: &RecordsView<'_>) {
         self.summary.add(view);
         view.resource().into_iter().for_each(|resources| self.cover.add_resources(resources));
-        let numbers = number_words();
         let mut start = 0;
         while start < view.len() {
             let left_in_page = self.pages.rows_left(self.rows) as usize;
@@ -93,11 +92,10 @@ impl IndexBuilder {
             for column in view.attribute_columns() {
                 self.add_column(column, page.clone());
             }
-            for_each_id_word(view, page.clone(), |word| {
-                self.pages.add(Fingerprint::of_value(numbers, truncated(word)), self.rows);
-            });
             start = page.end;
-            self.add_rows(view, page);
+            let first_row = self.rows;
+            self.add_rows(view, page.clone());
+            self.add_id_words(view, page, first_row);
             self.scopes.clear();
         }
     }
@@ -134,6 +132,18 @@ impl IndexBuilder {
             });
             self.add_fields(view, local, row);
         }
+    }
+
+    /// Adds the id words of some rows of the current page. Those that their texts have, as for the
+    /// fields of a line, take no further space.
+    fn add_id_words(&mut self, view: &RecordsView<'_>, rows: Range<usize>, first_row: u32) {
+        let numbers = number_words();
+        for_each_id_word(view, rows, |word| {
+            let word = truncated(word);
+            if is_number(word) || !self.words.postings.has_from(word, first_row) {
+                self.pages.add(Fingerprint::of_value(numbers, word), first_row);
+            }
+        });
     }
 
     fn add_ids(&mut self, view: &RecordsView<'_>, local: usize, row: u32) {

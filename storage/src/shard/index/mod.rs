@@ -66,8 +66,7 @@ fn schema() -> (Schema, Fields) {
     (builder.build(), fields)
 }
 
-/// The field under which words that are numbers are indexed, and the id words of all values. A
-/// field of a line has the same words as the line, so these take no further space.
+/// The field under which words that are numbers are indexed, and the id words of all values.
 fn number_words() -> FieldKey {
     FieldKey::of_column("")
 }
@@ -327,6 +326,10 @@ impl ShardIndex {
         };
         let mut rows = self.narrow_text(&TextTest::Word(word.to_owned()), words)?;
         if !is_number(truncated(word)) {
+            // The word has no entry for a page in which a text has it.
+            if let Candidates::Rows(in_texts) = &mut rows {
+                *in_texts = self.pages.whole_pages(in_texts, self.rows);
+            }
             rows = rows.or(self.find(Fingerprint::of_value(number_words(), truncated(word)))?);
         }
         if let Some(hash) = hash_of_id_word(word) {

@@ -72,8 +72,9 @@ pub(super) async fn names(call: Call, has_scopes: bool) -> Answer {
     let is_limited = call.get("limit").is_some_and(|limit| limit != "0");
     let limit = if is_limited { call.limit("limit", usize::MAX)? } else { usize::MAX };
     let answer = if has_scopes {
-        let scope = |(name, tags): &(&str, Vec<&str>)| json!({"name": name, "tags": tags[..tags.len().min(limit)]});
-        json!({"scopes": Vec::from_iter(scopes.iter().map(scope))})
+        scopes.iter_mut().for_each(|(_, tags)| tags.truncate(limit));
+        let scopes = scopes.iter().map(|(name, tags)| json!({"name": name, "tags": tags}));
+        json!({"scopes": Vec::from_iter(scopes)})
     } else {
         let names = BTreeSet::from_iter(scopes.iter().flat_map(|(_, tags)| tags));
         json!({"tagNames": Vec::from_iter(names.into_iter().take(limit))})

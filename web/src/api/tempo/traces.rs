@@ -55,8 +55,9 @@ pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
 }
 
 /// Refuses the parameters with which Tempo returns a part of a trace ("Query V2" in its HTTP API).
-/// `keep_hierarchy` and the depths only extend the matches of `q`. Grafana sends `span_pruning=true`
-/// by default (grafana-tempo-datasource, `pkg/tempo/trace.go`), so only its options are refused.
+/// `keep_hierarchy` and the depths only extend the matches of `q`. Grafana sends
+/// `span_pruning=true` by default (grafana-tempo-datasource, `pkg/tempo/trace.go`), so only its
+/// options are refused.
 fn refuse_selection(call: &Call) -> Result<(), ApiError> {
     let is_empty = |filter: &str| filter.chars().all(|it| it.is_whitespace() || "{}".contains(it));
     if !call.all("q").all(is_empty) {
