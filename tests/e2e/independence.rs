@@ -66,6 +66,8 @@ fn a_request_with_a_number_as_its_id_brings_no_other_old_lines() {
     assert_eq!(texts(&found), ["has 2000 rows", "request"]);
     let counted = json_lines(&stdout_of(&server.cli(&["grep", "2000 | count()", "--json"])));
     assert_eq!(counted[0]["count"], 2);
+    let rates = json_lines(&stdout_of(&server.cli(&["grep", "2000 | rate()", "--json"])));
+    assert!((rates[0]["rate"].as_f64().unwrap() * 3_600.0 - 1.0).abs() < 0.1, "{rates:?}");
 }
 
 #[test]

@@ -36,6 +36,17 @@ impl Query {
         Some(TimeSeries { width_ns: buckets.width_ns, zone: buckets.zone.clone(), counts })
     }
 
+    /// Whether it needs more of the time range than its matches: the bounds, as a rate does, or
+    /// other records.
+    pub fn needs_range(&self) -> bool {
+        let needs_range = |step: &Step| match step {
+            Step::Aggregate(aggregation) if aggregation.needs_range() => true,
+            Step::Append(_) => true,
+            other => has_same(other),
+        };
+        self.asks_for_requests() || self.steps.iter().any(needs_range)
+    }
+
     /// Whether the zone of a request can change the buckets. Zones differ by quarters of an hour.
     pub fn depends_on_zone(&self) -> bool {
         const QUARTER_NS: i64 = 15 * 60 * 1_000_000_000;

@@ -656,6 +656,13 @@ impl Aggregation {
         time.chain(first).chain(groups).collect()
     }
 
+    /// Whether its result depends on the bounds of the time range, and not only on the rows in it.
+    pub fn needs_range(&self) -> bool {
+        let needs_range =
+            |call: &AggregateCall| call.ago_ns != 0 || call.function == AggregateFunction::Rate;
+        self.is_staged() || self.calls.iter().any(|(_, call)| needs_range(call))
+    }
+
     /// Whether it has rows for buckets in which no row lies.
     pub fn is_staged(&self) -> bool {
         self.buckets.as_ref().is_some_and(|buckets| buckets.fill || buckets.over_ns.is_some())

@@ -285,9 +285,9 @@ fn typed_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> 
 /// finds no other old ones: a request with the id `2000` says nothing about `took 2000 ms`.
 fn sent_search(command: &GrepCommand, query: &Query) -> anyhow::Result<Search> {
     let typed = typed_search(command, query)?;
-    let Some(start) = typed.range.start.filter(|_| !command.carried_words.is_empty()) else {
-        return Ok(typed);
-    };
+    // Rates, and steps that read other records of the range, keep to the last hour.
+    let is_widened = !command.carried_words.is_empty() && !query.needs_range();
+    let Some(start) = typed.range.start.filter(|_| is_widened) else { return Ok(typed) };
     let carriers = command.carried_words.iter().map(|word| condition_text("needle.id", word));
     let any = Vec::from_iter(carriers.chain([format!("timestamp>={start}")]));
     let query = query.text_with(&[any.join(" OR ")]);

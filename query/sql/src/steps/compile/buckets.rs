@@ -21,7 +21,7 @@ use crate::rows::Rows;
 use crate::steps::compute::{Calendar, FoldFunction, Operation, Values, Windows, literal};
 use crate::steps::covered::covered_time;
 use crate::steps::journeys::Seeds;
-use crate::steps::tree::{AggregateCall, AggregateFunction, Aggregation, Expression};
+use crate::steps::tree::{AggregateFunction, Aggregation, Expression};
 
 /// The column with the start of a row's bucket.
 pub(super) const BUCKET: &str = "bucket";
@@ -129,13 +129,9 @@ impl Planner<'_> {
         rows: &mut Plan,
         range: TimeRange,
     ) -> Planned<Windows> {
-        let needs_range =
-            |call: &AggregateCall| call.ago_ns != 0 || call.function == AggregateFunction::Rate;
-        let is_needed =
-            aggregation.is_staged() || aggregation.calls.iter().any(|(_, call)| needs_range(call));
         let now = UnixNanos::now();
         let is_closed = range.start.is_some_and(|start| start < now || range.end.is_some());
-        let found = if is_needed && !is_closed {
+        let found = if aggregation.needs_range() && !is_closed {
             self.time_bounds(rows, aggregation.time.as_ref())?
         } else {
             None
