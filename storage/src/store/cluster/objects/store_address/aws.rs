@@ -6,10 +6,13 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::{Certificate, ClientOptions};
 
 use super::aws_profile::Profile;
-use super::variables::{Variables, client_options, endpoint};
+use super::connector::CloudConnector;
+use super::variables::{Variables, client_options, endpoint, single_line};
 
 const KEY_VARIABLES: [&str; 4] =
     ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_TOKEN"];
+const METADATA_ENDPOINT: &str = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
+const CONTAINER_TOKEN_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
 /// Settings that choose another host, which the client cannot do by itself.
 const HOST_SETTINGS: [&str; 2] = ["use_fips_endpoint", "use_dualstack_endpoint"];
 
@@ -57,20 +60,21 @@ pub(super) fn builder(variables: &Variables, given: &Given<'_>) -> Result<Amazon
     if let Some(path) = setting("ca_bundle", &["AWS_CA_BUNDLE"]) {
         options = trusting(options, path)?;
     }
-    let mut builder = AmazonS3Builder::new().with_client_options(options);
+    let mut builder =
+        AmazonS3Builder::new().with_client_options(options).with_http_connector(CloudConnector);
     // A session token of the environment does not belong to the key of a profile.
     let own = variables.without(if given.profile.is_some() { &KEY_VARIABLES } else { &[] });
-    for (key, value) in own.options::<Key>("AWS_") {
+    for (key, value) in own.options::<Key>("AWS_")? {
         builder = builder.with_config(key, value);
     }
     let region = given.region.or(setting("region", &["AWS_REGION", "AWS_DEFAULT_REGION"]));
-    for (key, value) in [
-        (Key::S3Endpoint, endpoint.as_deref()),
-        (Key::Region, region),
-        (Key::MetadataEndpoint, variables.get("AWS_EC2_METADATA_SERVICE_ENDPOINT")),
+    for (key, name, value) in [
+        (Key::S3Endpoint, "the endpoint", endpoint.as_deref()),
+        (Key::Region, "the region", region),
+        (Key::MetadataEndpoint, METADATA_ENDPOINT, variables.get(METADATA_ENDPOINT)),
     ] {
         if let Some(value) = value {
-            builder = builder.with_config(key, value.trim_end_matches('/'));
+            builder = builder.with_config(key, single_line(name, value)?.trim_end_matches('/'));
         }
     }
     with_key(builder, &own, &profile, given.profile.is_some())
@@ -91,9 +95,10 @@ fn with_key(
         return Ok(builder);
     }
     if let Some((id, secret)) = profile.key()? {
+        let id = single_line("aws_access_key_id", id)?;
         let builder = builder.with_access_key_id(id).with_secret_access_key(secret);
         return Ok(match profile.get("aws_session_token") {
-            Some(token) => builder.with_token(token),
+            Some(token) => builder.with_token(single_line("aws_session_token", token)?),
             None => builder,
         });
     }
@@ -102,10 +107,16 @@ fn with_key(
             "its profile has no key: add aws_access_key_id and aws_secret_access_key".into()
         );
     }
+    // The client reads this file itself, and sends all of it as a header (`eks_credential`).
+    if !has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
+        && has("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+        && let Some(Ok(token)) = variables.get(CONTAINER_TOKEN_FILE).map(std::fs::read_to_string)
+    {
+        single_line(&format!("the file of {CONTAINER_TOKEN_FILE}"), &token)?;
+    }
     // In these cases the client would ask the machine for its role (`AmazonS3Builder::build`).
     let is_container = has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-        || (has("AWS_CONTAINER_CREDENTIALS_FULL_URI")
-            && has("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
+        || (has("AWS_CONTAINER_CREDENTIALS_FULL_URI") && has(CONTAINER_TOKEN_FILE));
     if is_container || variables.is("AWS_SKIP_SIGNATURE", "true") {
         Ok(builder)
     } else if has("AWS_CONTAINER_CREDENTIALS_FULL_URI") {

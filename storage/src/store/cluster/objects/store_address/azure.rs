@@ -6,7 +6,8 @@ use std::collections::HashMap;
 
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzureBuilder};
 
-use super::variables::{Variables, client_options, endpoint};
+use super::connector::CloudConnector;
+use super::variables::{Variables, client_options, endpoint, single_line};
 
 const CONNECTION_STRING: &str = "AZURE_STORAGE_CONNECTION_STRING";
 /// Variables of Azure's tools that `object_store` knows by other names.
@@ -25,11 +26,14 @@ pub(super) fn builder(
     variables: &Variables,
     given_endpoint: Option<&str>,
 ) -> Result<MicrosoftAzureBuilder, String> {
-    let own = variables.options::<Key>("AZURE_");
+    let own = variables.options::<Key>("AZURE_")?;
     let own: Settings = own.into_iter().map(|(key, value)| (key, value.to_owned())).collect();
-    let of_tools = OTHER_NAMES.into_iter();
-    let mut of_tools: Settings =
-        of_tools.filter_map(|(name, key)| Some((key, variables.get(name)?.to_owned()))).collect();
+    let mut of_tools = Settings::new();
+    for (name, key) in OTHER_NAMES {
+        if let Some(value) = variables.get(name) {
+            of_tools.insert(key, single_line(name, value)?.to_owned());
+        }
+    }
     if let Some(text) = variables.get(CONNECTION_STRING) {
         of_tools = connection(text)?;
     }
@@ -56,7 +60,9 @@ pub(super) fn builder(
     let named = named.map(endpoint).transpose()?;
     let options = client_options(variables, "AZURE_", named.as_deref())?;
     settings.extend(named.map(|endpoint| (Key::Endpoint, endpoint)));
-    let builder = MicrosoftAzureBuilder::new().with_client_options(options);
+    let builder = MicrosoftAzureBuilder::new()
+        .with_client_options(options)
+        .with_http_connector(CloudConnector);
     Ok(settings.into_iter().fold(builder, |builder, (key, value)| builder.with_config(key, value)))
 }
 
@@ -72,7 +78,10 @@ pub(super) fn connection(text: &str) -> Result<Settings, String> {
     let mut parts = HashMap::new();
     for part in text.split(';').filter(|part| !part.trim().is_empty()) {
         let (name, value) = part.split_once('=').ok_or_else(invalid)?;
-        parts.insert(name.trim().to_ascii_lowercase(), value.trim());
+        parts.insert(
+            name.trim().to_ascii_lowercase(),
+            single_line(CONNECTION_STRING, value.trim())?,
+        );
     }
     let part = |name: &str| parts.get(name).copied();
     if part("usedevelopmentstorage").is_some_and(|value| value.eq_ignore_ascii_case("true")) {

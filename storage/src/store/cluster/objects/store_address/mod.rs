@@ -4,6 +4,7 @@
 mod aws;
 mod aws_profile;
 mod azure;
+mod connector;
 pub(crate) mod fuzzing;
 #[cfg(test)]
 mod tests;
@@ -159,7 +160,7 @@ fn google(variables: &Variables, given: Option<&str>) -> Result<GoogleCloudStora
     let options = client_options(variables, "GOOGLE_", named.as_deref())?;
     let options = options.with_allow_http(true);
     let mut builder = GoogleCloudStorageBuilder::new().with_client_options(options);
-    for (key, value) in variables.options::<GoogleConfigKey>("GOOGLE_") {
+    for (key, value) in variables.options::<GoogleConfigKey>("GOOGLE_")? {
         builder = builder.with_config(key, value);
     }
     Ok(match named {

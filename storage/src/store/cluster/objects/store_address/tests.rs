@@ -1,5 +1,8 @@
-//! Tests which settings reach the clients. No test sends a request.
+//! Tests which settings reach the clients, and what these do with the answers of a local server.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+
+use object_store::ObjectStoreExt as _;
 use object_store::aws::AmazonS3ConfigKey as S3Key;
 use object_store::azure::AzureConfigKey as AzureKey;
 
@@ -154,4 +157,70 @@ fn an_unknown_parameter_is_refused_without_its_value() {
         let error = StoreAddress::parse(address).expect_err(address);
         assert!(error.contains(name) && !error.contains("hush"), "{error}");
     }
+}
+
+#[test]
+fn a_line_break_is_dropped_at_the_end_of_a_variable_and_refused_within_it() {
+    let variables = |pairs: &[(&str, &str)]| {
+        Variables::of(pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())))
+    };
+    let key = [("AWS_ACCESS_KEY_ID", "id\n"), ("AWS_SECRET_ACCESS_KEY", "hush\r\n")];
+    let builder = aws::builder(&variables(&key), &aws::Given::default()).unwrap();
+    assert_eq!(builder.get_config_value(&S3Key::AccessKeyId).unwrap(), "id");
+    assert_eq!(builder.get_config_value(&S3Key::SecretAccessKey).unwrap(), "hush");
+    let builder = azure::builder(&variables(&[("AZURE_STORAGE_TOKEN", "t\n")]), None).unwrap();
+    assert_eq!(builder.get_config_value(&AzureKey::Token).unwrap(), "t");
+
+    let refusal = |address: &str, pairs: &[(&str, &str)]| {
+        let address = StoreAddress::parse(&format!("{address}?endpoint=http://127.0.0.1:1"));
+        address.unwrap().client(&variables(pairs)).map(drop).unwrap_err()
+    };
+    for (address, name) in [
+        ("s3://b", "AWS_ACCESS_KEY_ID"),
+        ("s3://b", "AWS_SESSION_TOKEN"),
+        ("s3://b", "AWS_REGION"),
+        ("az://c", "AZURE_STORAGE_TOKEN"),
+        ("az://c", "AZURE_STORAGE_ACCOUNT"),
+        ("az://c", "AZURE_STORAGE_CONNECTION_STRING"),
+        ("gs://b", "GOOGLE_APPLICATION_CREDENTIALS"),
+    ] {
+        let refusal = refusal(address, &[(name, "a=hush\nb")]);
+        assert!(refusal.contains(&format!("{name} has a line break")), "{refusal}");
+        assert!(!refusal.contains("hush"), "{refusal}");
+    }
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "token\n").unwrap();
+    let container = [
+        ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1:1"),
+        ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", file.path().to_str().unwrap()),
+    ];
+    assert!(refusal("s3://b", &container).contains("_TOKEN_FILE has a line break"));
+
+    let document = variables(&[("GOOGLE_SERVICE_ACCOUNT_KEY", "{\n}\n")]);
+    assert_eq!(document.options::<GoogleConfigKey>("GOOGLE_").unwrap()[0].1, "{\n}");
+}
+
+#[tokio::test]
+async fn a_request_is_repeated_after_a_400_that_aws_retries() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("s3://b?endpoint=http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        let timeout = (400, "<Error><Code>RequestTimeout</Code></Error>");
+        let refusal = (400, "<Error><Code>InvalidArgument</Code></Error>");
+        for (status, body) in [timeout, (200, ""), timeout, (200, "stored"), refusal] {
+            let (mut connection, _) = listener.accept().unwrap();
+            let mut head = BufReader::new(&connection).lines();
+            while !head.next().unwrap().unwrap().is_empty() {}
+            let headers = format!("etag: 1\r\nconnection: close\r\ncontent-length: {}", body.len());
+            write!(connection, "HTTP/1.1 {status} Answer\r\n{headers}\r\n\r\n{body}").unwrap();
+        }
+    });
+
+    let store = with(KEY, |variables| StoreAddress::parse(&address)?.client(variables)).unwrap();
+    let path = Path::from("a");
+    store.put(&path, object_store::PutPayload::new()).await.unwrap();
+    assert_eq!(store.get(&path).await.unwrap().bytes().await.unwrap(), "stored");
+    let refusal = store.get(&path).await.unwrap_err().to_string();
+    assert!(refusal.contains("400 Bad Request"), "{refusal}");
 }

@@ -6,6 +6,9 @@ use std::str::FromStr;
 use object_store::ClientOptions;
 use url::Url;
 
+/// The endings of the variables that hold a JSON document or a PEM file.
+const DOCUMENTS: [&str; 2] = ["_SERVICE_ACCOUNT_KEY", "_PROXY_CA_CERTIFICATE"];
+
 /// The variables that are set and not empty.
 #[derive(Clone)]
 pub(super) struct Variables(BTreeMap<String, String>);
@@ -18,7 +21,10 @@ impl Variables {
     }
 
     pub(super) fn of(variables: impl Iterator<Item = (String, String)>) -> Variables {
-        Variables(variables.filter(|(_, value)| !value.is_empty()).collect())
+        // A Secret of Kubernetes that was made with `echo` ends with a line feed.
+        let trimmed =
+            variables.map(|(name, value)| (name, value.trim_matches(['\r', '\n']).into()));
+        Variables(trimmed.filter(|(_, value): &(_, String)| !value.is_empty()).collect())
     }
 
     /// Only the variables with this prefix, named without it, and the home folder.
@@ -54,11 +60,24 @@ impl Variables {
     }
 
     /// The variables that `object_store` knows, as its `from_env` functions find them.
-    pub(super) fn options<Key: FromStr>(&self, prefix: &str) -> Vec<(Key, &str)> {
-        let own = self.0.iter().filter(|(name, _)| name.starts_with(prefix));
-        own.filter_map(|(name, value)| Some((name.to_ascii_lowercase().parse().ok()?, &**value)))
-            .collect()
+    pub(super) fn options<Key: FromStr>(&self, prefix: &str) -> Result<Vec<(Key, &str)>, String> {
+        let mut options = Vec::new();
+        for (name, value) in self.0.iter().filter(|(name, _)| name.starts_with(prefix)) {
+            let Ok(key) = name.to_ascii_lowercase().parse() else { continue };
+            let is_document = DOCUMENTS.iter().any(|ending| name.ends_with(ending));
+            options.push((key, if is_document { value } else { single_line(name, value)? }));
+        }
+        Ok(options)
     }
+}
+
+/// Checks a value that may become a header or a part of a URL. The client panics if it cannot
+/// (object_store 0.13, `aws/credential.rs` and `client/retry.rs`).
+pub(super) fn single_line<'v>(name: &str, value: &'v str) -> Result<&'v str, String> {
+    if value.contains(char::is_control) {
+        return Err(format!("{name} has a line break or another control character: remove it"));
+    }
+    Ok(value)
 }
 
 /// Checks the URL of a server. The client panics on an invalid one, and prints it in its errors.
