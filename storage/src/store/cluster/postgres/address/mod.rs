@@ -104,7 +104,19 @@ impl CatalogAddress {
             let connected = self.connect_host(host).await;
             connected.map_err(|error| if self.hosts.len() > 1 { error.at(host) } else { error })
         };
-        self.order.first_success((0..self.hosts.len()).collect(), connect).await
+        let connected = self.order.first_success((0..self.hosts.len()).collect(), connect).await;
+        connected.map_err(|error| self.name_line_break(error))
+    }
+
+    /// Adds to a refused password that it ends with a line break, which nobody sees in a Secret.
+    fn name_line_break(&self, mut error: ConnectError) -> ConnectError {
+        let has_line_break = matches!(self.config.get_password(), Some([.., b'\r' | b'\n']));
+        if has_line_break && error.reason.contains("authentication failed") {
+            error.reason.push_str(
+                ": the password in PGPASSWORD or the address ends with a line break: remove it",
+            );
+        }
+        error
     }
 
     async fn connect_host(&self, host: &Host) -> Result<Connected, ConnectError> {

@@ -26,7 +26,14 @@ pub(super) struct Parameters {
 
 impl Parameters {
     pub(super) fn read(address: &str, environment: Environment) -> Result<Parameters, String> {
-        let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
+        let variable = |name: &str| {
+            let mut value = environment(name)?.into_vec();
+
+            // A Secret that was made with `echo` ends with a line feed. The password of a user may
+            // come from the same Secret, so the server decides on that.
+            while name != "PGPASSWORD" && value.pop_if(|byte| b"\r\n".contains(byte)).is_some() {}
+            (!value.is_empty()).then(|| OsString::from_vec(value))
+        };
         let pairs = syntax::split(address)?.into_iter();
         let mut parameters = Parameters {
             values: pairs.filter_map(|pair| canonical(&pair.name, pair.value)).collect(),

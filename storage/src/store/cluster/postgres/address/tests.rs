@@ -96,3 +96,16 @@ fn timeouts_and_keepalives_have_the_units_of_libpq() {
     assert_eq!(config.get_keepalives_retries(), Some(5));
     assert_eq!(config.get_tcp_user_timeout(), Some(&Duration::from_millis(6)));
 }
+
+#[test]
+fn a_line_break_behind_a_variable_is_dropped_and_one_behind_a_refused_password_is_named() {
+    let variables = [("PGUSER", "u\n"), ("PGHOST", "db\r\n"), ("PGPASSWORD", "hush\n")];
+    let address = read("postgres://", &variables).unwrap();
+    assert_eq!(address.shown, "postgres://u@db:5432/u");
+    assert_eq!(address.config.get_password(), Some(&b"hush\n"[..]));
+
+    let refusal = || ConnectError::refused("password authentication failed".to_owned());
+    assert!(address.name_line_break(refusal()).reason.contains("PGPASSWORD"));
+    let plain = read("postgres://u:hush@db", &[]).unwrap();
+    assert_eq!(plain.name_line_break(refusal()).reason, refusal().reason);
+}
