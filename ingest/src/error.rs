@@ -70,7 +70,6 @@ pub(crate) enum IngestError {
 #[repr(i32)]
 pub(crate) enum GrpcCode {
     InvalidArgument = 3,
-    DeadlineExceeded = 4,
     NotFound = 5,
     PermissionDenied = 7,
     ResourceExhausted = 8,
@@ -122,12 +121,13 @@ impl IngestError {
             IngestError::TooOften(_) => StatusCode::TOO_MANY_REQUESTS,
             IngestError::Unauthenticated(_) => StatusCode::UNAUTHORIZED,
             IngestError::Forbidden(_) => StatusCode::FORBIDDEN,
-            // OTLP clients retry only 429, 502, 503 and 504.
+            // A slow body gets no 408, after which the Collector 0.167 drops its batch
+            // (otlphttpexporter, `isRetryableStatusCode`), as does Alloy (`loki/client`).
             IngestError::Store(_)
             | IngestError::TokensUnavailable(_)
             | IngestError::Busy { .. }
-            | IngestError::TenantRate { .. } => StatusCode::SERVICE_UNAVAILABLE,
-            IngestError::Slow => StatusCode::REQUEST_TIMEOUT,
+            | IngestError::TenantRate { .. }
+            | IngestError::Slow => StatusCode::SERVICE_UNAVAILABLE,
             IngestError::Fault => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
@@ -140,7 +140,6 @@ impl IngestError {
             IngestError::Forbidden(_) => GrpcCode::PermissionDenied,
             IngestError::Encoding(_) | IngestError::Method { .. } => GrpcCode::Unimplemented,
             IngestError::NotFound { .. } => GrpcCode::NotFound,
-            IngestError::Slow => GrpcCode::DeadlineExceeded,
             IngestError::Fault => GrpcCode::Internal,
             _ => GrpcCode::InvalidArgument,
         }
@@ -153,6 +152,7 @@ impl IngestError {
             IngestError::Busy { .. }
                 | IngestError::TenantRate { .. }
                 | IngestError::Store(_)
+                | IngestError::Slow
                 | IngestError::TooOften(_)
                 | IngestError::TokensUnavailable(_)
         )

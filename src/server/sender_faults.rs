@@ -116,7 +116,7 @@ impl Asked {
                 Some("has no valid token: create one with `needle token create`".to_owned())
             }
             // It is to try again, and does.
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => None,
+            StatusCode::TOO_MANY_REQUESTS => None,
             status if status.is_client_error() => {
                 let place = source.filter(|_| self.listener == "http");
                 let place = place.map_or_else(String::new, |it| format!(" at {}", it.paths[0]));

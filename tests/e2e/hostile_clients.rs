@@ -194,7 +194,7 @@ fn otlp_76_incomplete_and_slow_requests_time_out() {
         content-length: 100000\r\n\r\n{";
     let mut answer = String::new();
     let _ = connect(&server.otlp_http(), head).read_to_string(&mut answer);
-    assert!(answer.starts_with("HTTP/1.1 408"), "{answer}");
+    assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("retry-after"), "{answer}");
     // Sends one byte at a time until the server closes the connection.
     let mut slow = connect(&server.otlp_http(), head);
     let mut sent = 0;

@@ -67,14 +67,14 @@ pub(crate) struct ImportError {
         (status = 401, description = "The token is missing or not valid", body = ImportError),
         (status = 403, description = "The token lacks the scope, or the request comes from \
             another website", body = ImportError),
-        (status = 408, description = "The body arrived too slowly", body = ImportError),
         (status = 413, description = "The body is too long", body = ImportError),
         (status = 415, description = "Unknown content type or encoding", body = ImportError),
         (status = 429, description = "Too many wrong tokens; `retry-after` says when to retry",
             body = ImportError),
         (status = 500, description = "An error of the server", body = ImportError),
-        (status = 503, description = "The server cannot store records at the moment, or the \
-            tenant sends too fast; `retry-after` says when to retry", body = ImportError)
+        (status = 503, description = "The server cannot store records at the moment, the tenant \
+            sends too fast, or the body arrived too slowly; `retry-after` says when to retry",
+            body = ImportError)
     )
 )]
 pub(crate) async fn import_logs() {}
