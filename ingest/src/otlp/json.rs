@@ -19,7 +19,7 @@ use super::json_any::{
 };
 use super::json_text::read_text;
 use super::logs::log_ids;
-use super::spans::{RawLink, close_list, event_json, link_json, next_item};
+use super::spans::{RawLink, close_list, event_json, link_json, next_item, push_type};
 use super::typed_json::Object;
 use super::{DecodeBudget, DecodeError};
 use crate::decode::{DecodeResult, Decoder};
@@ -301,6 +301,7 @@ fn span(
     let (mut name_text, mut trace_state, mut message) =
         (Cow::Borrowed(""), Cow::Borrowed(""), Cow::Borrowed(""));
     let (mut listed, mut events, mut links) = (None, None, None);
+    let mut span_type = Cow::Borrowed("");
     let warnings = budget.warnings.clone();
     each_field(&warnings, json, |name, value| {
         match name {
@@ -325,6 +326,7 @@ fn span(
             "links" => links = Some(value),
             "droppedLinksCount" => row.dropped_links_count = scalar(name, value)?.unsigned_32()?,
             "status" => (row.status_code, message) = status(value, &warnings)?,
+            "type" if value.get().starts_with('"') => span_type = scalar(name, value)?.text()?,
             "flags" => row.flags = scalar(name, value)?.unsigned_32()?,
             _ => {}
         }
@@ -332,6 +334,7 @@ fn span(
     })?;
     let (events, links) = (event_list(events, budget)?, link_list(links, budget)?);
     push_attributes(listed, rows.builder.attributes(), budget)?;
+    push_type(&span_type, rows.builder.attributes());
     let row = SpanRow {
         name: &name_text,
         trace_state: &trace_state,

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use needle_storage::RawRequest;
-use needle_storage::model::{SpanId, SpanRow, TraceId, UnixNanos};
+use needle_storage::model::{AttributesBuilder, SpanId, SpanRow, TraceId, UnixNanos};
 
 use super::logs::{Part, count_records, walk};
 use super::protobuf_reader::ProtobufReader;
@@ -76,6 +76,7 @@ fn span(
                     status(wire.bytes()?, (row.status_code, message_text), replacements)?;
             }
             16 => row.flags = wire.fixed32()?,
+            17 => push_type(&wire.text(replacements)?, rows.builder.attributes()),
             _ => {}
         }
     }
@@ -92,6 +93,14 @@ fn span(
     replacements.mark_record(rows.builder.attributes());
     rows.append(place, trace_id, span_id, message.len(), row);
     Ok(())
+}
+
+/// Keeps `Span.type` of OTLP 1.12 in the attribute that OpenTelemetry gives it in formats without
+/// that field (opentelemetry-specification, `oteps/5233-span-type.md`).
+pub(crate) fn push_type(span_type: &str, attributes: &mut AttributesBuilder) {
+    if !span_type.is_empty() {
+        attributes.push_str("otel.span.type", span_type);
+    }
 }
 
 /// Begins the next item of a JSON list. [`close_list`] ends the list.

@@ -65,6 +65,20 @@ fn otlp_56_unknown_fields_are_ignored_at_every_level() {
 }
 
 #[test]
+fn the_type_of_a_span_is_an_attribute_in_both_encodings() {
+    let expected = [("otel.span.type".to_owned(), Value::String("db".into()))];
+    assert_eq!(json_span(&span_request(r#""type":"db""#)).common.attributes, expected);
+    assert_eq!(json_span(&span_request(r#""type":"""#)).common.attributes, []);
+
+    // The generated types lack field 17.
+    let field = |key: &[u8], value: &[u8]| [key, &[value.len() as u8], value].concat();
+    let span = [field(&[10], &[1; 16]), field(&[18], &[1; 8]), field(&[0x8a, 1], b"db")].concat();
+    let request = field(&[10], &field(&[18], &field(&[18], &span)));
+    let decoded = decode(BodyFormat::OtlpTracesProtobuf, &request).unwrap();
+    assert_eq!(records(&decoded)[0].common().attributes, expected);
+}
+
+#[test]
 fn otlp_58_snake_case_keys_are_aliases() {
     let json = r#"{"resource_logs":[{"schema_url":"u","scope_logs":[{"log_records":[
             {"time_unix_nano":"7","severity_number":9,"severity_text":"I",
