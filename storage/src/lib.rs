@@ -83,7 +83,7 @@ pub use store::cluster::{
 pub use store::dead_letter::{DeadLetter, UnreadableMessage};
 pub use store::delete::{DeletedRecords, DeletionResult};
 pub use store::deleted_ranges::{DeletedRanges, RepeatedRequest};
-pub use store::maintenance::{ExpiringRecords, RetentionChange};
+pub use store::maintenance::{ExpiringRecords, RecordBounds, RetentionChange};
 pub use store::open::OpenError;
 pub use store::write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};
 pub use thread_priority::lower_thread_priority;

@@ -174,6 +174,14 @@ impl Memtable {
         self.current.push(Arc::new(batch));
     }
 
+    /// Drops the current batches that are not needed. Only a store without a log may do that.
+    pub(crate) fn retain(&mut self, is_needed: impl Fn(&MemBatch) -> bool) {
+        self.current.retain(|batch| is_needed(batch));
+        if self.current.is_empty() {
+            *self = Memtable { immutable: self.immutable.take(), ..Memtable::default() };
+        }
+    }
+
     /// Whether there is nothing to flush.
     pub(crate) fn is_empty(&self) -> bool {
         self.immutable.is_none() && self.applied.is_none()
