@@ -54,7 +54,7 @@ pub(crate) fn code(outcome: anyhow::Result<ExitStatus>) -> ExitCode {
 }
 
 /// Returns whether the reader of stdout has closed the pipe (`needle grep x | head`).
-fn is_broken_pipe(error: &anyhow::Error) -> bool {
+pub(crate) fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let broken = |io: &io::Error| io.kind() == io::ErrorKind::BrokenPipe;
     error.chain().any(|cause| {
         cause.downcast_ref::<terminal::OutputError>().is_some_and(|error| broken(&error.0))

@@ -13,6 +13,7 @@ pub mod fuzzing;
 mod http_client;
 mod jobs;
 mod memory;
+mod missing_input;
 mod oidc;
 mod serve;
 mod server;

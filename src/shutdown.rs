@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{exit, temporary_folder, terminal};
+use crate::{exit, missing_input, temporary_folder, terminal};
 
 /// How long the last warning may delay the exit. A write to a full pipe blocks until its reader
 /// reads (pipe(7)).
@@ -59,9 +59,9 @@ pub(crate) fn on_ctrl_c(handle: impl Fn() + Send + 'static) -> io::Result<()> {
     std::thread::Builder::new().name("ctrl-c".to_owned()).spawn(watch).map(drop)
 }
 
-/// Removes the temporary folder at a signal that would end the process, and exits with the code
-/// that a shell reports for it. It needs a runtime.
-pub(crate) fn remove_folder_at_signal() -> io::Result<()> {
+/// Removes the temporary folder at a signal that would end the process, and exits. `exit_code` gets
+/// the code that a shell reports for the signal. It needs a runtime.
+pub(crate) fn remove_folder_at_signal(exit_code: fn(i32) -> i32) -> io::Result<()> {
     // With a handler, a write beyond `ulimit -f` fails and does not end the process (setrlimit(2)).
     drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
 
@@ -73,7 +73,7 @@ pub(crate) fn remove_folder_at_signal() -> io::Result<()> {
         tokio::spawn(async move {
             while signals.recv().await.is_some() {
                 if kind != SignalKind::interrupt() || !IS_CTRL_C_HANDLED.load(Ordering::Relaxed) {
-                    temporary_folder::remove_and_exit(128 + kind.as_raw_value());
+                    temporary_folder::remove_and_exit(exit_code(128 + kind.as_raw_value()));
                 }
             }
         });
@@ -89,7 +89,21 @@ fn is_ignored(kind: SignalKind) -> bool {
     mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
 }
 
-/// Returns a flag that SIGTERM sets. The process exits with 0 at the latest so long afterwards.
+/// Ends a command that follows at Ctrl-C, with 128 + SIGINT like a shell, unless it lacks input.
+pub(crate) fn exit_at_ctrl_c() -> io::Result<()> {
+    on_ctrl_c(|| {
+        // The printing thread holds this lock while it writes whole lines.
+        let _stdout = io::stdout().lock();
+        temporary_folder::remove_and_exit(missing_input::exit_code(130));
+    })
+}
+
+/// Whether Ctrl-C is ignored, as it is in a background job of a script.
+pub(crate) fn is_ctrl_c_ignored() -> bool {
+    is_ignored(SignalKind::interrupt())
+}
+
+/// Returns a flag that SIGTERM sets. The process exits at the latest so long afterwards.
 /// Without a handler, process 1 of a container ignores the signal (pid_namespaces(7)).
 pub(crate) fn watch_sigterm(wait_max: Duration) -> io::Result<Arc<AtomicBool>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
@@ -100,7 +114,7 @@ pub(crate) fn watch_sigterm(wait_max: Duration) -> io::Result<Arc<AtomicBool>> {
         runtime.block_on(terminate.recv());
         flag.store(true, Ordering::Relaxed);
         std::thread::sleep(wait_max);
-        std::process::exit(0);
+        std::process::exit(missing_input::exit_code(0));
     })?;
     Ok(is_terminated)
 }

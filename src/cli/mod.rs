@@ -25,6 +25,9 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use arguments::FileArguments;
 use files::{Purpose, TypedFlags};
 
+use crate::exit::{ExitStatus, is_broken_pipe};
+use crate::missing_input;
+
 /// Logs and traces of a request, stitched into one tree, across every service.
 ///
 /// Paste any id (trace, request or correlation id) to see the whole journey of a request, including
@@ -140,6 +143,9 @@ fn choose_source(command: &Command, matches: &ArgMatches) -> anyhow::Result<()> 
         typed = inner;
     }
 
+    if files::allows_partial(typed) {
+        missing_input::allow();
+    }
     let reads_stdin = matches!(command, Command::Grep(grep) if grep.stdin);
     if !arguments.files.is_empty() {
         files::replace_server(arguments.clone(), purpose, TypedFlags::of(typed)?);
@@ -160,10 +166,16 @@ pub fn main() -> ExitCode {
         return crate::exit::code(help::manual::print(page));
     }
     let _folder = crate::temporary_folder::RemovalGuard;
-    crate::exit::code(run().map(files::finish))
+    let outcome = run().inspect(|status| files::explain_empty_answer(*status));
+    let has_succeeded = match &outcome {
+        Ok(status) => *status != ExitStatus::TimedOut,
+        Err(error) => is_broken_pipe(error),
+    };
+    let is_partial = has_succeeded && missing_input::fails_command();
+    crate::exit::code(if is_partial { Ok(ExitStatus::Partial) } else { outcome })
 }
 
-fn run() -> anyhow::Result<crate::exit::ExitStatus> {
+fn run() -> anyhow::Result<ExitStatus> {
     let matches = parse_arguments()?;
     let arguments = Needle::from_arg_matches(&matches)?;
     client::profile::set_default(arguments.profile);

@@ -11,8 +11,8 @@ const LISTENERS: u64 = 3;
 /// The smallest number of connections per listener.
 const CONNECTIONS_MIN: u64 = 16;
 
-/// Raises the limit of this process to its maximum, and lowers the number of connections if needed.
-pub(crate) fn raise(limits: &mut ServerLimits) {
+/// Raises the limit of this process to its maximum, and returns it. `None` stands for no limit.
+pub(crate) fn raise_descriptor_limit() -> Option<u64> {
     let mut allowed = getrlimit(Resource::Nofile);
     if allowed.current != allowed.maximum {
         let raised = rustix::process::Rlimit { current: allowed.maximum, maximum: allowed.maximum };
@@ -21,8 +21,12 @@ pub(crate) fn raise(limits: &mut ServerLimits) {
             Err(error) => tracing::debug!("cannot raise the limit of open files: {error}"),
         }
     }
-    // `None` means that there is no limit.
-    let Some(descriptors) = allowed.current else { return };
+    allowed.current
+}
+
+/// Raises the limit of this process to its maximum, and lowers the number of connections if needed.
+pub(crate) fn raise(limits: &mut ServerLimits) {
+    let Some(descriptors) = raise_descriptor_limit() else { return };
     let fits = fitting(descriptors, limits);
     if fits < limits.connections_max {
         tracing::warn!(

@@ -44,7 +44,7 @@ pub(crate) use connection::SPEAKS_TLS;
 pub(crate) use cors::AllowedOrigins;
 pub(crate) use credentials::Credentials;
 pub(crate) use external_url::ExternalUrl;
-pub(crate) use fd_limit::raise as raise_descriptors;
+pub(crate) use fd_limit::{raise as raise_descriptors, raise_descriptor_limit};
 pub(crate) use hosts::AllowedHosts;
 pub(crate) use limits::ServerLimits;
 pub(crate) use listener::ListenerConfig;

@@ -1,7 +1,7 @@
 //! Tests `--file`: a command answers as a server to which the files were sent, and leaves nothing.
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -425,6 +425,123 @@ fn a_tail_prints_each_line_of_a_pipe_and_ends_with_it() {
     assert!(stdout_of(&output) == input, "{}", text(&output.stderr));
     let output = machine.piped(&["tail", "zebra", "--file", "-"], lines(Form::Json, 0..9).into());
     assert_eq!(output.status.code(), Some(1), "{output:?}");
+}
+
+/// Returns the bytes of all files below a folder.
+fn folder_bytes(folder: &Path) -> u64 {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let bytes = entries.map(|entry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => folder_bytes(&entry.path()),
+        metadata => metadata.map_or(0, |metadata| metadata.len()),
+    });
+    bytes.sum()
+}
+
+/// A line of 4 KiB that does not compress, with the time of its number.
+fn large_line(number: u64) -> String {
+    let noise = String::from_iter((0..128).map(|_| format!("{:032x}", rand::random::<u128>())));
+    let (minute, second) = (number / 6000, number % 6000 / 100);
+    let level = if number.is_multiple_of(1000) { "error" } else { "info" };
+    format!(
+        "{{\"time\":\"2026-07-01T06:{minute:02}:{second:02}.{:02}Z\",\"level\":\"{level}\",\
+         \"msg\":\"{number}\",\"noise\":\"{noise}\"}}\n",
+        number % 100
+    )
+}
+
+#[test]
+fn a_tail_of_large_files_keeps_only_the_matches_that_it_prints() {
+    let machine = Machine::new();
+    for (name, parity) in [("logs/even.log", 0), ("logs/odd.log", 1)] {
+        let numbers = (0..14_000).filter(|number| number / 1000 % 2 == parity);
+        machine.write(name, String::from_iter(numbers.map(large_line)));
+    }
+    let errors = |first: u64| String::from_iter((first..14).map(|it| format!("{}\n", it * 1000)));
+    for (flags, expected) in [(["-n", "5"], errors(9)), (["--since", "2026-06-01"], errors(0))] {
+        let arguments = ["tail", "level:error", "--fields", "message", "--file", "logs"];
+        let tail = Process::spawn(machine.command(&arguments).args(flags));
+        poll("the matches", || {
+            assert!(folder_bytes(machine.temporary.path()) < 4 << 20);
+            (tail.stdout().len() >= expected.len()).then_some(())
+        });
+        assert_eq!(tail.stdout(), expected);
+        tail.signal(Signal::TERM);
+        poll("its end", || machine.temporary_folders().is_empty().then_some(()));
+    }
+}
+
+#[test]
+fn a_tail_of_a_pipe_keeps_nothing_that_it_has_printed() {
+    let machine = Machine::new();
+    let mut command = machine.command(&["tail", "--fields", "message", "--file", "-"]);
+    let mut tail = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut stdin = tail.stdin.take().unwrap();
+    std::thread::spawn(move || {
+        (0..14_000).try_for_each(|it| stdin.write_all(large_line(it).as_ref()))
+    });
+
+    let mut printed = 0;
+    for line in BufReader::new(tail.stdout.take().unwrap()).lines() {
+        assert_eq!(line.unwrap(), printed.to_string());
+        printed += 1;
+        assert!(printed % 500 > 0 || folder_bytes(machine.temporary.path()) < 4 << 20);
+    }
+    assert_eq!((printed, tail.wait().unwrap().code()), (14_000, Some(0)));
+}
+
+#[test]
+fn a_tail_of_a_log_reads_no_archive_beside_it() {
+    let machine = Machine::new();
+    let line = |number: u32| format!("2026-07-01T06:00:0{number}Z INFO line {number}\n");
+    machine.write("app.log.2.gz", gzip(&line(0)));
+    machine.write("app.log.1", line(1));
+    let path = machine.write("app.log", line(2));
+    let arguments = ["tail", "--fields", "message", "--file", "app.log"];
+    let tail = Process::spawn(&mut machine.command(&arguments));
+    poll("the first line", || tail.stdout().contains("line 2").then_some(()));
+    append(&path, &line(3));
+    poll("the new line", || tail.stdout().contains("line 3").then_some(()));
+    assert_eq!(tail.stdout(), "line 2\nline 3\n");
+}
+
+#[test]
+fn a_rejected_line_gives_exit_code_2_however_a_command_reads_and_ends() {
+    let machine = Machine::new();
+    let line = |rest: &str| format!("{{\"msg\":\"paid\",\"request_id\":\"r-4711abcd\"{rest}}}\n");
+    let too_deep = line(&format!(",\"a\":{}{}", "[".repeat(40), "]".repeat(40)));
+    let text_with_rejection = line("") + &too_deep;
+    machine.write("app.log", &text_with_rejection);
+    for arguments in [&["grep"][..], &["trace", "r-4711abcd"], &["tail"], &["grep", "-f"]] {
+        for (flags, code) in [(&["--file", "-"][..], 2), (&["--file", "-", "--allow-partial"], 0)] {
+            let input = text_with_rejection.clone().into();
+            let output = machine.piped(&[arguments, flags].concat(), input);
+            assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
+        }
+    }
+    let output = machine.piped(&["grep", "--stdin", "paid"], text_with_rejection.into());
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+    for arguments in [&["tail", "-q", "--file", "app.log"][..], &["send", "--dry-run", "app.log"]] {
+        assert_eq!(machine.run(arguments).status.code(), Some(2), "{arguments:?}");
+    }
+
+    let server = Server::start();
+    let url = server.url();
+    let follow = ["send", "--follow", "later.log", "--state", "state", "--url", &url];
+    let (tail, open) = (["tail", "--file", "later.log"], ["open", "--file", "later.log"]);
+    for signal in [Signal::INT, Signal::TERM] {
+        for arguments in [&tail[..], &open, &follow] {
+            let path = machine.write("later.log", line(""));
+            drop(fs::remove_file(machine.work.path().join("state")));
+            let mut process = Process::spawn(&mut machine.command(arguments));
+            let has_begun =
+                || !process.stdout().is_empty() || process.stderr().contains("following");
+            poll("the start", || has_begun().then_some(()));
+            append(&path, &too_deep);
+            process.wait_for_text("nested more than");
+            process.signal(signal);
+            assert_eq!(process.wait(), Some(2), "{arguments:?} {signal:?}");
+        }
+    }
 }
 
 /// Returns the command with the default action for SIGHUP. Under `nohup make test` it would inherit

@@ -72,6 +72,26 @@ fn sigterm_ends_it_with_success_and_the_next_run_goes_on() {
 }
 
 #[test]
+fn it_waits_for_a_server_that_starts_later_and_loses_no_deleted_log() {
+    let mut server = Server::start();
+    let address = server.process().address("http");
+    server.kill();
+    let place = tempfile::tempdir().unwrap();
+    let folder = place.path().join("shop");
+    fs::create_dir(&folder).unwrap();
+    let log = folder.join("app.log");
+    append(&log, 0..10);
+
+    let follower = follow(&server, &folder);
+    follower.wait_for_text("waiting to retry");
+    assert!(follower.stderr().contains("refuses connections"), "{}", follower.stderr());
+    append(&log, 10..20);
+    fs::remove_file(&log).unwrap();
+    server.start_again_with(&["--http", &address]);
+    assert_all(&server, 20);
+}
+
+#[test]
 fn a_renamed_log_is_read_to_its_end() {
     let server = Server::start();
     let place = tempfile::tempdir().unwrap();

@@ -129,6 +129,24 @@ fn an_import_that_fails_names_its_first_failure_and_counts_all_answers() {
 }
 
 #[test]
+fn a_follower_waits_through_an_outage_at_its_start_and_ends_at_a_refusal() {
+    let stub = Stub::start();
+    let folder = logs(1);
+    let mut follower = stub.send(folder.path(), &["--follow", "--state", "state"]);
+    let mut keys = Vec::new();
+    for status in [503, 408, 504, 401] {
+        let request = stub.requests(1).remove(0);
+        keys.push(request.key.clone());
+        let answer = json!({"error": {"message": format!("reason {status}")}});
+        request.answer(StatusCode::from_u16(status).unwrap(), &answer);
+    }
+    assert_eq!(follower.wait(), Some(2));
+    follower.wait_for_text("reason 503");
+    follower.wait_for_text("reason 401");
+    assert!(keys.iter().all(|key| *key == keys[0]), "{keys:?}");
+}
+
+#[test]
 fn a_follower_has_one_request_for_each_of_many_logs_and_repeats_them_after_a_kill() {
     const FOLLOW: [&str; 3] = ["--follow", "--state", "state"];
     let stub = Stub::start();

@@ -4,8 +4,9 @@ use clap::Args;
 use serde::de::IgnoredAny;
 
 use crate::cli::arguments::ServerArguments;
-use crate::cli::client::Client;
+use crate::cli::client::{Client, OutageKind, outage_kind};
 use crate::exit::ExitStatus;
+use crate::terminal::note;
 
 /// Flush the records in memory to shards now
 #[derive(Debug, Args)]
@@ -21,7 +22,15 @@ pub(crate) struct FlushCommand {
 pub(crate) fn run(command: &FlushCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
     let path = "/api/v1/admin/flush";
-    let response = client.post(path, &[("merge", command.merge.to_string())], &[], b"")?;
+    let response = loop {
+        match client.post(path, &[("merge", command.merge.to_string())], &[], b"") {
+            // A merge may take hours. A new connection shows whether the server is still there.
+            Err(error) if command.merge && outage_kind(&error) == Some(OutageKind::Stalled) => {
+                note(&format!("{error:#}; asking again"));
+            }
+            response => break response?,
+        }
+    };
     if response.status() != ureq::http::StatusCode::NO_CONTENT {
         client.parse::<IgnoredAny>(path, response)?;
     }

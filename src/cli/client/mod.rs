@@ -2,6 +2,7 @@
 
 mod in_process;
 pub(crate) mod logins;
+mod outage;
 mod pinned;
 pub(crate) mod profile;
 mod search;
@@ -18,6 +19,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use self::in_process::{InProcess, Waiter};
+pub(crate) use self::outage::{Outage, OutageKind, is_retryable, outage_kind};
 pub(crate) use self::search::{Pages, Search};
 use super::arguments::ServerArguments;
 use super::response_reader::{Journey, Received};
@@ -25,6 +27,11 @@ use crate::exit::TimedOut;
 
 /// Timeout for connecting. `--timeout` limits the whole command.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A request without `--timeout` fails if no byte is sent or received for so long. A machine that
+/// dies sends no reset, and a query is silent until its end: up to five minutes, by the default of
+/// `web.query_timeout_max_ms`.
+const SILENCE_MAX: Duration = Duration::from_secs(330);
 
 /// The most requests that a command has open at once. The client keeps their connections.
 pub(crate) const CONNECTIONS_MAX: usize = 64;
@@ -61,6 +68,7 @@ pub(crate) struct Client {
     url: String,
     token: Option<String>,
     deadline: Option<Instant>,
+    silence_max: Option<Duration>,
 }
 
 /// A response whose body is not read yet.
@@ -131,7 +139,8 @@ impl Client {
         };
         let deadline = arguments.timeout.map(|timeout| Instant::now() + timeout);
         let token = arguments.token.clone().or_else(|| logins::read(&url));
-        Ok(Client { agent, url, token, deadline })
+        let silence_max = deadline.is_none().then_some(SILENCE_MAX);
+        Ok(Client { agent, url, token, deadline, silence_max })
     }
 
     /// A client for routes that run in this process.
@@ -144,12 +153,17 @@ impl Client {
         let deadline = timeout.map(|timeout| Instant::now() + timeout);
         let in_process = InProcess { routes, waiter: Waiter { runtime, deadline } };
         let agent = ureq::Agent::config_builder().middleware(in_process).build().new_agent();
-        Client { agent, url: IN_PROCESS_URL.to_owned(), token, deadline }
+        Client { agent, url: IN_PROCESS_URL.to_owned(), token, deadline, silence_max: None }
     }
 
     /// The same client with another token.
     pub(crate) fn with_token(&self, token: String) -> Client {
         Client { token: Some(token), ..self.clone() }
+    }
+
+    /// The same client, whose requests fail if no byte is sent or received for so long.
+    pub(crate) fn with_silence_max(&self, silence_max: Duration) -> Client {
+        Client { silence_max: Some(silence_max), ..self.clone() }
     }
 
     /// The server's address.
@@ -173,7 +187,7 @@ impl Client {
     ) -> anyhow::Result<Option<T>> {
         let parameters: Parameters =
             parameters.iter().cloned().chain(self.timeout_parameter()?).collect();
-        let response = self.open(path, &parameters, &[], None)?;
+        let response = self.open(path, &parameters, &[])?;
         if response.status() == ureq::http::StatusCode::NOT_FOUND {
             return match self.refusal(response) {
                 (Some(_), _) => Ok(None),
@@ -229,21 +243,18 @@ impl Client {
         path: &str,
         parameters: &[(&'static str, String)],
     ) -> anyhow::Result<T> {
-        self.parse(path, self.open(path, parameters, &[], None)?)
+        self.parse(path, self.open(path, parameters, &[])?)
     }
 
-    /// `GET path` with an unread body; `silence_max` limits the time without a single byte.
+    /// `GET path` with an unread body.
     pub(crate) fn open(
         &self,
         path: &str,
         parameters: &[(&'static str, String)],
         headers: &[(&str, String)],
-        silence_max: Option<Duration>,
     ) -> anyhow::Result<Response> {
         let request = self.agent.get(self.address(path, parameters)?);
-        let request = self.prepared(request, parameters, headers)?;
-        let request = request.config().timeout_per_read(silence_max).build();
-        request.call().map_err(|error| self.explain(error))
+        self.prepared(request, parameters, headers)?.call().map_err(|error| self.explain(error))
     }
 
     /// `POST path` with a body.
@@ -287,7 +298,8 @@ impl Client {
         let headers = headers.iter().chain(&bearer);
         let request = headers.fold(request, |request, (name, value)| request.header(*name, value));
         let request = request.query_pairs(parameters.iter().map(|(name, value)| (*name, value)));
-        Ok(request.config().timeout_global(self.remaining()?).build())
+        let config = request.config().timeout_global(self.remaining()?);
+        Ok(config.timeout_per_read(self.silence_max).timeout_per_write(self.silence_max).build())
     }
 
     /// The JSON body of a successful response, or the error of a failed one.
@@ -310,7 +322,14 @@ impl Client {
     ) -> anyhow::Result<Vec<u8>> {
         let parameters: Parameters =
             parameters.iter().cloned().chain(self.timeout_parameter()?).collect();
-        self.body_of(self.open(path, &parameters, &[], None)?)
+        self.body_of(self.open(path, &parameters, &[])?)
+    }
+
+    /// Reads the body of a successful response into memory, so that no later read of it fails.
+    pub(crate) fn receive(&self, response: Response) -> anyhow::Result<Response> {
+        let (head, body) = response.into_parts();
+        let body = self.body_of(Response::from_parts(head.clone(), body))?;
+        Ok(Response::from_parts(head, ureq::Body::builder().data(body)))
     }
 
     fn body_of(&self, mut response: Response) -> anyhow::Result<Vec<u8>> {
@@ -350,6 +369,17 @@ impl Client {
         }
         let start: String = body.trim().chars().take(200).collect();
         (None, anyhow!("{} answered {status}: {start}", self.url))
+    }
+
+    /// The error of a response whose status shows an outage.
+    pub(crate) fn unavailable(&self, response: Response) -> anyhow::Error {
+        let status = response.status();
+        let message = match self.refusal(response) {
+            (Some(reason), _) => format!("{} answered {status}: {reason}", self.url),
+            (None, error) if error.is::<TimedOut>() => format!("{} answered {status}", self.url),
+            (None, error) => format!("{error:#}"),
+        };
+        Outage { kind: OutageKind::Unavailable, message }.into()
     }
 
     /// The address of a request, if its parameters are not too long.
@@ -399,8 +429,28 @@ impl Client {
         self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 
+    /// Pauses before a retry. Fails at the end of `--timeout`.
+    pub(crate) fn pause(&self, pause: Duration) -> anyhow::Result<()> {
+        std::thread::sleep(self.remaining()?.map_or(pause, |left| left.min(pause)));
+        self.remaining().map(drop)
+    }
+
+    /// Returns the error of a failed request. It is an [`Outage`] if a retry may succeed.
     fn explain(&self, error: ureq::Error) -> anyhow::Error {
+        let kind = outage::classify(&error);
+        let error = self.describe(error);
+        match kind.filter(|_| !error.is::<TimedOut>()) {
+            Some(kind) => Outage { kind, message: format!("{error:#}") }.into(),
+            None => error,
+        }
+    }
+
+    fn describe(&self, error: ureq::Error) -> anyhow::Error {
         match error {
+            ureq::Error::Timeout(ureq::Timeout::PerRead | ureq::Timeout::PerWrite) => {
+                let seconds = self.silence_max.unwrap_or_default().as_secs();
+                anyhow!("no answer from {} for {seconds} s", self.url)
+            }
             ureq::Error::Timeout(ureq::Timeout::Global) => TimedOut.into(),
             ureq::Error::Io(error)
                 if error.kind() == io::ErrorKind::TimedOut && self.is_overdue() =>

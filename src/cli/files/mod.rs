@@ -5,6 +5,7 @@
 //! command has no code of its own for files, and it cannot reach the configured server.
 
 mod journey;
+mod retention;
 mod server;
 mod typed;
 
@@ -23,10 +24,12 @@ use super::arguments::{FileArguments, TimeArguments, TimeRange};
 use super::client::{self, Client};
 use super::send::{Import, Imported};
 use crate::exit::{ExitStatus, TimedOut};
+use crate::missing_input;
 use crate::terminal::note;
 pub(crate) use journey::WantedJourney;
+pub(crate) use retention::KeptRecords;
 pub(crate) use server::{Purpose, TemporaryServer};
-pub(super) use typed::{TypedFlags, names_file, note_files_among_words};
+pub(super) use typed::{TypedFlags, allows_partial, names_file, note_files_among_words};
 
 /// The files of this process.
 static NAMED: OnceLock<Files> = OnceLock::new();
@@ -37,6 +40,7 @@ pub(crate) struct Files {
     purpose: Purpose,
     flags: TypedFlags,
     wanted: OnceLock<Wanted>,
+    kept: OnceLock<KeptRecords>,
     /// The first client loads them. An error is kept too, because a pipe can be read only once.
     loaded: OnceLock<anyhow::Result<Loaded>>,
     /// The id behind the last record, once all inputs have ended.
@@ -61,8 +65,8 @@ struct Loaded {
 /// Makes all clients of this process read the files.
 pub(super) fn replace_server(arguments: FileArguments, purpose: Purpose, flags: TypedFlags) {
     crate::allocator::restart_with_server_options();
-    let (wanted, loaded, end) = Default::default();
-    NAMED.get_or_init(|| Files { arguments, purpose, flags, wanted, loaded, end });
+    let (wanted, kept, loaded, end) = Default::default();
+    NAMED.get_or_init(|| Files { arguments, purpose, flags, wanted, kept, loaded, end });
     client::replace_server(|timeout| named().expect("the files are named").client(timeout));
 }
 
@@ -142,24 +146,26 @@ fn filled(given: TimeRange, all: TimeRange) -> TimeRange {
     TimeRange { start, end: given.end.or(all.end.max(after_start)) }
 }
 
-/// Ends a command. Its answer is partial if some lines could not be read.
-pub(super) fn finish(status: ExitStatus) -> ExitStatus {
-    let Some((files, loaded)) = named().and_then(|it| Some((it, it.loaded()?))) else {
-        return status;
-    };
+/// Says which times the files have, if a command has found nothing in its time range.
+pub(super) fn explain_empty_answer(status: ExitStatus) {
+    let Some((files, loaded)) = named().and_then(|it| Some((it, it.loaded()?))) else { return };
 
     // A time such as `15m` counts from now, and files are often older.
     let explains = status == ExitStatus::Nothing && files.flags.has_times && !files.flags.is_quiet;
     if let Some(TimeRange { start: Some(start), end: Some(end) }) = loaded.server.time_range()
         && explains
         && !loaded.imported.has_skipped
+        && files.kept.get().is_none()
     {
         note(&format!("the files have records from {start:.0} to {end:.0}"));
     }
+}
 
-    let lacks_lines = loaded.imported.has_unreadable || loaded.imported.has_rejected_lines;
-    let is_partial = lacks_lines && !files.flags.allow_partial;
-    if is_partial && status != ExitStatus::TimedOut { ExitStatus::Partial } else { status }
+/// Returns the exit code at a signal. That is the ordinary end of a command that follows, and an
+/// interruption of any other.
+fn exit_code_at_signal(usual: i32) -> i32 {
+    let follows = named().is_some_and(|files| files.purpose != Purpose::Ask);
+    if follows { missing_input::exit_code(usual) } else { usual }
 }
 
 /// What another command needs to read the same files, after a space. Empty without files.
@@ -186,6 +192,14 @@ impl Files {
         self.wanted.get_or_init(|| Wanted::Journey(journey));
     }
 
+    /// Lets the server drop the other records. Call it before the first client, if possible.
+    pub(crate) fn keep_only(&self, kept: KeptRecords) {
+        let kept = self.kept.get_or_init(|| kept);
+        if let Some(loaded) = self.loaded() {
+            loaded.server.retention().keep_only(kept.clone());
+        }
+    }
+
     /// Whether the server lacks records that the query cannot match.
     pub(crate) fn has_skipped(&self) -> bool {
         self.loaded().is_some_and(|it| it.imported.has_skipped)
@@ -209,15 +223,24 @@ impl Files {
     pub(crate) fn follow_pipes(&'static self) {
         let Some(Loaded { server, import, .. }) = self.loaded() else { return };
         import.follow_pipes(&server.client(None), || {
-            self.end.get_or_init(|| server.next_record());
+            self.end.get_or_init(|| server.retention().next_record());
         });
     }
 
-    /// Notes that a tail has printed the records before an id. The import waits for a slow tail.
+    /// Returns the id of the first record that is new to a tail. The earlier ones stay until the
+    /// tail has a position.
+    pub(crate) fn begin_tail(&self) -> u64 {
+        self.retention().begin_tail()
+    }
+
+    /// Notes that a tail has read the records before an id. The import waits for a slow tail.
     pub(crate) fn note_tail_position(&self, next_record: u64) {
-        if let Some(loaded) = self.loaded() {
-            loaded.server.set_tail_position(next_record);
-        }
+        self.retention().set_tail_position(next_record);
+    }
+
+    /// Drops the records that a tail has read. Each write does that too.
+    pub(crate) fn drop_read_records(&self) -> anyhow::Result<()> {
+        self.retention().drop_read().map_err(anyhow::Error::msg)
     }
 
     /// Whether the inputs are pipes that have ended, and have no record from this id on.
@@ -235,6 +258,10 @@ impl Files {
         let html = format!("<!doctype html><meta http-equiv=refresh content=\"0;url={target}\">\n");
         std::fs::write(&path, html)?;
         Ok((link, path.display().to_string()))
+    }
+
+    fn retention(&self) -> &retention::Retention {
+        self.loaded().expect("a client has loaded the files").server.retention()
     }
 
     fn loaded(&self) -> Option<&Loaded> {
@@ -279,6 +306,9 @@ impl Files {
         }
 
         let server = TemporaryServer::start(self.purpose)?;
+        if let Some(kept) = self.kept.get() {
+            server.retention().keep_only(kept.clone());
+        }
         let client = server.client(None);
         let imported = match self.purpose {
             Purpose::Ask => import.read(&client, filter.as_ref())?,

@@ -22,8 +22,8 @@ use needle_storage::{ReadLog, Search, Store};
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, Runtime};
-use tokio::sync::watch;
 
+use super::retention::Retention;
 use crate::cli::arguments::TimeRange;
 use crate::cli::client::Client;
 use crate::serve::{self, Listeners, Server};
@@ -32,8 +32,6 @@ use crate::{shutdown, temporary_folder};
 
 /// The address in the links of a server without a port. No host has it (RFC 2606, section 2).
 const URL_WITHOUT_PORT: &str = "http://files.invalid";
-/// A write waits while the tail has so many records left. A tail that is far behind skips some.
-const TAIL_BEHIND_RECORDS_MAX: u64 = 10_000;
 
 /// What a command does with the files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +68,8 @@ impl Place {
             return Ok(place);
         }
         let runtime = serve::runtime()?;
-        runtime.block_on(async { shutdown::remove_folder_at_signal() })?;
+        runtime
+            .block_on(async { shutdown::remove_folder_at_signal(super::exit_code_at_signal) })?;
         let folder = temporary_folder::create(&std::env::temp_dir()).with_context(cannot_keep)?;
         Ok(PLACE.get_or_init(|| Place { runtime, folder }))
     }
@@ -80,8 +79,7 @@ impl Place {
 #[derive(Clone)]
 struct WriteCheck {
     store: Arc<Store>,
-    /// The id of the next record that a tail prints; none without a tail.
-    tail_position: watch::Sender<Option<u64>>,
+    retention: Arc<Retention>,
 }
 
 impl TemporaryServer {
@@ -113,10 +111,12 @@ impl TemporaryServer {
 
         let server = Server::start(&settings, Listeners::of_http(listener)).await;
         let server = server.with_context(cannot_keep)?;
-        let writes = WriteCheck { store: server.store(), tail_position: watch::Sender::new(None) };
-        let routes = server.http_routes();
-        let routes = routes.layer(middleware::from_fn_with_state(writes.clone(), check_write));
         let runtime = place.runtime.handle().clone();
+        let routes = server.http_routes();
+        let client = Client::of_routes(routes.clone(), runtime.clone(), token.clone(), None);
+        let retention = Arc::new(Retention::new(server.store(), client));
+        let writes = WriteCheck { store: server.store(), retention };
+        let routes = routes.layer(middleware::from_fn_with_state(writes.clone(), check_write));
         Ok(TemporaryServer {
             routes,
             runtime,
@@ -157,13 +157,8 @@ impl TemporaryServer {
         self.writes.store.log_reads()
     }
 
-    /// The id that the next record gets.
-    pub(super) fn next_record(&self) -> u64 {
-        self.writes.store.accepted().borrow().0
-    }
-
-    pub(super) fn set_tail_position(&self, next_record: u64) {
-        self.writes.tail_position.send_replace(Some(next_record));
+    pub(super) fn retention(&self) -> &Retention {
+        &self.writes.retention
     }
 
     /// The link that signs a browser in, and leads to a page of the UI.
@@ -190,12 +185,14 @@ fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
     let storage = &mut settings.storage;
     storage.is_temporary = true;
     storage.disk_reserve_bytes = 0;
-    storage.flush_bytes = storage.flush_bytes.min(24 << 20);
+    if purpose != Purpose::Follow {
+        storage.flush_bytes = storage.flush_bytes.min(24 << 20);
+    }
     storage.memtable_bytes_max = storage.memtable_bytes_max.min(64 << 20);
     storage.merge_bytes_max = storage.merge_bytes_max.min(32 << 20);
 
-    // A merge pays off only over many queries.
-    if purpose == Purpose::Ask {
+    // A merge pays off only over many queries of records that stay.
+    if purpose != Purpose::Browse {
         storage.merge_rows_max = 1;
     }
 
@@ -205,9 +202,9 @@ fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
     web.query_timeout_max_ms = 3_600_000;
     web.query_timeout_ms = web.query_timeout_max_ms;
 
-    // A heartbeat tells a tail that it has printed all lines of a pipe.
+    // A heartbeat tells a tail that it is past the records without a match. Writes wait for that.
     if purpose == Purpose::Follow {
-        web.tail_heartbeat_ms = 50;
+        web.tail_heartbeat_ms = 20;
     }
     Ok(settings)
 }
@@ -231,13 +228,11 @@ async fn check_write(State(check): State<WriteCheck>, request: Request, next: Ne
     }
 
     // A server lets its senders retry until the disk has room again. Here the user is waiting.
-    if let Some(failure) = check.store.flush_failure() {
-        let message = format!("{}: {failure}", cannot_keep());
-        return needle_web::deny(StatusCode::INSUFFICIENT_STORAGE, message);
-    }
-
-    let accepted = check.store.accepted().borrow().0;
-    let is_near = |position: u64| accepted.saturating_sub(position) < TAIL_BEHIND_RECORDS_MAX;
-    drop(check.tail_position.subscribe().wait_for(|it| it.is_none_or(is_near)).await);
-    next.run(request).await
+    let written = match check.store.flush_failure() {
+        Some(failure) => Err(failure),
+        None => check.retention.write(request, next).await,
+    };
+    written.unwrap_or_else(|failure| {
+        needle_web::deny(StatusCode::INSUFFICIENT_STORAGE, format!("{}: {failure}", cannot_keep()))
+    })
 }

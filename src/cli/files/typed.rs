@@ -16,7 +16,6 @@ pub(crate) struct TypedFlags {
     /// Whether the command reads only some time.
     pub(super) has_times: bool,
     pub(super) is_quiet: bool,
-    pub(super) allow_partial: bool,
 }
 
 impl TypedFlags {
@@ -25,13 +24,13 @@ impl TypedFlags {
         let has_times =
             command.ids().any(|id| ["since", "until", "at", "window"].contains(&id.as_str()));
         let is_quiet = !typed(command, "quiet").is_empty();
-        Ok(TypedFlags {
-            zone,
-            has_times,
-            is_quiet,
-            allow_partial: !typed(command, "allow_partial").is_empty(),
-        })
+        Ok(TypedFlags { zone, has_times, is_quiet })
     }
+}
+
+/// Whether `--allow-partial` was typed.
+pub(crate) fn allows_partial(command: &ArgMatches) -> bool {
+    !typed(command, "allow_partial").is_empty()
 }
 
 /// The values of an argument that were typed. Clap lists only arguments that the command has.

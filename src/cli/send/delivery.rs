@@ -4,19 +4,28 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
-use ureq::http::StatusCode;
+use parking_lot::Mutex;
 
-use super::super::client::{Client, Parameters, Response};
-use super::{BATCH_BYTES, Batch, Signal, Target};
+use super::super::client::{Client, OutageKind, Parameters, Response, is_retryable, outage_kind};
+use super::{BATCH_BYTES, Batch, SendCommand, Signal, Target};
 use crate::exit::TimedOut;
+use crate::terminal::note;
 
-/// A batch that the server did not take for this long is given up, unless `--timeout` says
-/// otherwise.
+/// An import gives a batch up if its attempts have failed for this long.
 const PATIENCE: Duration = Duration::from_secs(300);
+/// So often an import tries a server that has closed each connection without an answer.
+const FIRST_ATTEMPTS_MAX: u32 = 3;
+/// An attempt ends if no byte is sent or received for so long.
+const SILENCE_MIN: Duration = Duration::from_secs(60);
+/// A tunnel or a proxy takes a body at once, and hides how slowly it passes it on. So the allowed
+/// silence doubles after each stall, up to this. The server recognises a repeat for 15 minutes.
+const SILENCE_MAX: Duration = Duration::from_secs(480);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// More is not waited at once, whatever `Retry-After` says.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
+/// How often the user is told why requests wait.
+const NOTE_INTERVAL: Duration = Duration::from_secs(30);
 /// A body of this size fits into the buffer of a socket.
 const SOCKET_BYTES: usize = 16 << 10;
 /// Counts the records of a repeated batch that may have been deleted since it was stored.
@@ -26,17 +35,47 @@ pub(super) const DELETED_HEADER: &str = "needle-deleted";
 pub(super) struct Delivery {
     pub(super) client: Client,
     progress: ProgressBar,
+    /// Whether this is `--follow`, which may start before its server and never gives up on it.
+    is_agent: bool,
     reached: AtomicBool,
     /// A larger body is sent when the server has agreed to its length (RFC 9110, 10.1.1). A server
     /// that refuses the length closes the connection, and its answer is lost if the body is still
     /// being written.
     unasked_bytes_max: AtomicUsize,
+    silence_min: Duration,
+    /// How long the last attempt with an answer has taken. It shows how slow the link is.
+    last_duration: Mutex<Duration>,
+    /// When the user was last told of a retry.
+    retry_noted: Mutex<Option<Instant>>,
+    /// Whether the user was told of a retry, and not yet of a success.
+    is_waiting: AtomicBool,
+}
+
+/// Why an attempt has failed, and the pause that the server has asked for.
+struct FailedAttempt {
+    error: anyhow::Error,
+    retry_after: Option<Duration>,
+}
+
+impl From<anyhow::Error> for FailedAttempt {
+    fn from(error: anyhow::Error) -> FailedAttempt {
+        FailedAttempt { error, retry_after: None }
+    }
 }
 
 impl Delivery {
-    pub(super) fn new(client: Client, progress: ProgressBar) -> Delivery {
-        let unasked_bytes_max = AtomicUsize::new(2 * BATCH_BYTES);
-        Delivery { client, progress, reached: AtomicBool::new(false), unasked_bytes_max }
+    pub(super) fn new(command: &SendCommand, client: Client, progress: ProgressBar) -> Delivery {
+        Delivery {
+            client,
+            progress,
+            is_agent: command.follow && !command.is_in_process,
+            reached: AtomicBool::new(false),
+            unasked_bytes_max: AtomicUsize::new(2 * BATCH_BYTES),
+            silence_min: SILENCE_MIN,
+            last_duration: Mutex::default(),
+            retry_noted: Mutex::default(),
+            is_waiting: AtomicBool::new(false),
+        }
     }
 
     /// Sends a batch, and has it stored again if its records were deleted. Each further key follows
@@ -63,47 +102,104 @@ impl Delivery {
         parameters: &Parameters,
         key: String,
     ) -> anyhow::Result<Response> {
-        let (path, content_type) = batch.target.route();
-        let parameters = if batch.target == Target::Lines { &parameters[..] } else { &[] };
-        let headers = [
-            ("content-type", content_type.to_owned()),
-            ("idempotency-key", key),
-            ("expect", "100-continue".to_owned()),
-        ];
-        let begun = Instant::now();
+        let mut silence = (*self.last_duration.lock() * 2).clamp(self.silence_min, SILENCE_MAX);
         let mut pause = PAUSE_MIN;
+        let mut first_failure = None;
+        let mut attempts = 0;
         loop {
             let asks_first = batch.body.len() > self.unasked_bytes_max.load(Ordering::Relaxed);
-            let headers = &headers[..2 + usize::from(asks_first)];
-            let (trouble, wait) = match self.client.post(path, parameters, headers, &batch.body) {
-                Ok(response) if is_retryable(response.status()) => {
-                    let wait = retry_after(&response);
-                    (self.client.refusal(response).1, wait)
-                }
-                Ok(response) => {
-                    self.reached.store(true, Ordering::Relaxed);
-                    return Ok(response);
-                }
-                Err(_) if !asks_first && batch.body.len() > SOCKET_BYTES => {
+            let client = self.client.with_silence_max(silence);
+            let FailedAttempt { error, retry_after } =
+                match self.attempt(&client, batch, parameters, &key, asks_first) {
+                    Ok(response) => return Ok(response),
+                    Err(failed) => failed,
+                };
+            let kind = outage_kind(&error);
+            match kind {
+                Some(OutageKind::Broken) if !asks_first && batch.body.len() > SOCKET_BYTES => {
                     self.unasked_bytes_max.store(SOCKET_BYTES, Ordering::Relaxed);
                     continue;
                 }
-                // A server that was never reached is a wrong address.
-                Err(error) if !self.reached.load(Ordering::Relaxed) || error.is::<TimedOut>() => {
-                    return Err(error);
+                Some(OutageKind::Stalled) => {
+                    self.reached.store(true, Ordering::Relaxed);
+                    silence = (silence * 2).min(SILENCE_MAX);
                 }
-                Err(error) => (error, None),
-            };
-            self.reached.store(true, Ordering::Relaxed);
-            if begun.elapsed() > PATIENCE {
-                return Err(trouble.context(format!("given up after {} s", PATIENCE.as_secs())));
+                _ => {}
             }
-            if self.client.is_overdue() {
-                return Err(TimedOut.into());
+
+            attempts += 1;
+            if !self.may_retry(&error, attempts) {
+                return Err(error);
             }
-            self.progress.set_message(format!("waiting: {trouble:#}"));
-            std::thread::sleep(wait.unwrap_or(pause).min(RETRY_AFTER_MAX));
+            if !self.is_agent && first_failure.get_or_insert(Instant::now()).elapsed() > PATIENCE {
+                return Err(error.context(format!("given up after {} s", PATIENCE.as_secs())));
+            }
+
+            // An import at full speed often finds its server busy.
+            self.progress.set_message(format!("waiting: {error:#}"));
+            if self.is_agent || self.progress.is_hidden() && kind != Some(OutageKind::Unavailable) {
+                self.note_retry(&error);
+            }
+            self.client.pause(retry_after.unwrap_or(pause).min(RETRY_AFTER_MAX))?;
             pause = (pause * 2).min(PAUSE_MAX);
+        }
+    }
+
+    /// Sends a batch once, and receives the whole answer to an accepted one.
+    fn attempt(
+        &self,
+        client: &Client,
+        batch: &Batch,
+        parameters: &Parameters,
+        key: &str,
+        asks_first: bool,
+    ) -> Result<Response, FailedAttempt> {
+        let (path, content_type) = batch.target.route();
+        let parameters = if batch.target == Target::Lines { &parameters[..] } else { &[] };
+        let mut headers =
+            vec![("content-type", content_type.to_owned()), ("idempotency-key", key.to_owned())];
+        headers.extend(asks_first.then(|| ("expect", "100-continue".to_owned())));
+
+        let begun = Instant::now();
+        let response = client.post(path, parameters, &headers, &batch.body)?;
+        self.reached.store(true, Ordering::Relaxed);
+        if is_retryable(response.status()) {
+            let retry_after = retry_after(&response);
+            return Err(FailedAttempt { error: client.unavailable(response), retry_after });
+        }
+        if !response.status().is_success() {
+            return Ok(response);
+        }
+
+        let response = client.receive(response)?;
+        *self.last_duration.lock() = begun.elapsed();
+        if self.is_waiting.swap(false, Ordering::Relaxed) {
+            note(&format!("{} takes records again", client.url()));
+        }
+        Ok(response)
+    }
+
+    /// Returns whether a batch is sent again after so many attempts have failed.
+    fn may_retry(&self, error: &anyhow::Error, attempts: u32) -> bool {
+        if self.reached.load(Ordering::Relaxed) {
+            return !error.is::<TimedOut>();
+        }
+
+        // For an import, a server that was never reached is a wrong address.
+        match outage_kind(error) {
+            Some(OutageKind::Broken) => self.is_agent || attempts < FIRST_ATTEMPTS_MAX,
+            Some(_) => self.is_agent,
+            None => false,
+        }
+    }
+
+    /// Tells the user of a retry, once for all requests that fail at about the same time.
+    pub(super) fn note_retry(&self, error: &anyhow::Error) {
+        let mut noted = self.retry_noted.lock();
+        if noted.is_none_or(|noted| noted.elapsed() >= NOTE_INTERVAL) {
+            *noted = Some(Instant::now());
+            self.is_waiting.store(true, Ordering::Relaxed);
+            note(&format!("waiting to retry: {error:#}"));
         }
     }
 }
@@ -130,16 +226,6 @@ impl Target {
     }
 }
 
-fn is_retryable(status: StatusCode) -> bool {
-    matches!(
-        status,
-        StatusCode::TOO_MANY_REQUESTS
-            | StatusCode::BAD_GATEWAY
-            | StatusCode::SERVICE_UNAVAILABLE
-            | StatusCode::GATEWAY_TIMEOUT
-    )
-}
-
 /// `Retry-After` in seconds. Its other form, a date, needs clocks that agree, so that our own pause
 /// serves as well.
 fn retry_after(response: &Response) -> Option<Duration> {
@@ -153,3 +239,6 @@ fn retry_after(response: &Response) -> Option<Duration> {
         .ok()
         .map(Duration::from_secs)
 }
+
+#[cfg(test)]
+mod tests;

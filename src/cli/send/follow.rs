@@ -32,6 +32,7 @@ use super::super::client::Client;
 use super::threads::RequestThreads;
 use super::{SendCommand, queue};
 use crate::exit::ExitStatus;
+use crate::shutdown;
 use crate::terminal::note;
 use follower::{Follower, Limits};
 pub(super) use in_process::run_in_process;
@@ -52,7 +53,13 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         !is_stdin && !command.files.is_empty(),
         "--follow needs files or folders; a pipe is always followed: leave out --follow"
     );
-    let is_terminated = crate::shutdown::watch_sigterm(STOP_WAIT_MAX)?;
+    let is_terminated = shutdown::watch_sigterm(STOP_WAIT_MAX)?;
+    if !shutdown::is_ctrl_c_ignored() {
+        shutdown::exit_at_ctrl_c()?;
+    }
+
+    // During an outage, each rotated and each deleted log stays open.
+    crate::server::raise_descriptor_limit();
     let client = Client::new(&command.server)?;
     let journal = Journal::open(command.state.as_deref(), client.url())?;
     let positions = journal.path().display().to_string();

@@ -16,7 +16,7 @@ use needle_ingest::BodyFilter;
 use super::candidates::{Skipping, TooManyCandidates};
 use super::input::{self, Input};
 use super::pass::{Sent, send};
-use super::{BATCH_BYTES, SendCommand, follow, patterns, progress};
+use super::{BATCH_BYTES, SendCommand, follow, note_lost, patterns, progress};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
 use crate::cli::output::shown;
@@ -44,7 +44,6 @@ pub(crate) struct Import {
 pub(crate) struct Imported {
     /// Whether a file could not be read to its end.
     pub(crate) has_unreadable: bool,
-    pub(crate) has_rejected_lines: bool,
     /// Whether lines were left out that the query cannot match.
     pub(crate) has_skipped: bool,
     pub(crate) has_records_without_time: bool,
@@ -70,7 +69,7 @@ impl Import {
         let outputs = outputs.into_iter().filter_map(|output| output.resolved).collect();
 
         for error in &unreadable {
-            note(&shown(&error.to_string()));
+            note_lost(&shown(&error.to_string()));
         }
         let has_stdin = inputs.iter().any(|input| input.path.is_none());
         if has_stdin && !is_quiet && std::io::stdin().is_terminal() {
@@ -191,7 +190,6 @@ impl Import {
     fn imported(&self, sent: &Sent) -> Imported {
         Imported {
             has_unreadable: self.has_unreadable || sent.unreadable > 0,
-            has_rejected_lines: sent.rejected > 0,
             has_skipped: sent.has_skipped,
             has_records_without_time: sent.has_records_without_time,
         }

@@ -10,7 +10,7 @@ use needle_ingest::TextNotice;
 
 use super::bodies::{BodyCutter, LineBody, LineOptions, Piece};
 use super::input::{Reader, Unreadable};
-use super::{BATCH_BYTES, Batch, Sink};
+use super::{BATCH_BYTES, Batch, Sink, note_lost};
 use crate::terminal::note;
 
 /// Buffers that are read ahead.
@@ -79,7 +79,7 @@ pub(crate) fn for_each_body(
     for_each_piece(name, reader, options, pace, &mut |piece| {
         match piece {
             Piece::Body(body) => return take(body),
-            Piece::Rejected(line, reason) => note(&format!("{name}:{line}: {reason}")),
+            Piece::Rejected(line, reason) => note_lost(&format!("{name}:{line}: {reason}")),
             Piece::Notice(notice) => note(&sentence(notice, name)),
         }
         Ok(ControlFlow::Continue(()))

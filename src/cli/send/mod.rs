@@ -40,6 +40,7 @@ use super::arguments::{FileFormat as Format, ServerArguments};
 use super::client::{Client, Parameters};
 use super::output::{commas, plural, shown};
 use crate::exit::ExitStatus;
+use crate::missing_input;
 use crate::terminal::{Color, Output, note};
 pub(crate) use bodies::{LineBody, LineOptions};
 pub(crate) use import::{Import, Imported};
@@ -317,7 +318,7 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     let begun = Instant::now();
     let client = Client::new(&command.server)?;
     let input::Listing { inputs, unreadable, .. } = input::find(&command.files)?;
-    unreadable.iter().for_each(|error| note(&error.to_string()));
+    unreadable.iter().for_each(|error| note_lost(&error.to_string()));
     let progress = progress(command, &inputs);
     let mut uploader = Uploader::new(&client, &progress, command);
     let sent = send_all(command, &inputs, &mut uploader, &progress);
@@ -343,26 +344,29 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     }
     tally.text_notices().iter().for_each(|text| note(text));
     tally.deletion_notice().inspect(|text| note(text));
-    let is_whole = tally.rejected == 0 && failed == 0 && unreadable.is_empty();
-    Ok(if is_whole { ExitStatus::Found } else { ExitStatus::Partial })
+    Ok(ExitStatus::Found)
+}
+
+/// Names input that is left out. The command then fails.
+pub(crate) fn note_lost(text: &str) {
+    missing_input::note_loss();
+    note(text);
 }
 
 fn dry_run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     let mut preview = Preview::new(command)?;
     let input::Listing { inputs, unreadable, .. } = input::find(&command.files)?;
-    unreadable.iter().for_each(|error| note(&error.to_string()));
-    let mut all_read = unreadable.is_empty();
+    unreadable.iter().for_each(|error| note_lost(&error.to_string()));
     for input in inputs {
         preview.begin(&input);
         if let Err(error) = read(command, &input, &ProgressBar::hidden(), &mut preview) {
-            note(&format!("{error:#}"));
-            all_read = false;
+            note_lost(&format!("{error:#}"));
         }
     }
     let mut output = Output::stdout(Color::Never);
     preview.print(&mut output)?;
     output.flush()?;
-    Ok(if all_read { ExitStatus::Found } else { ExitStatus::Partial })
+    Ok(ExitStatus::Found)
 }
 
 fn parse_zone(text: &str) -> Result<String, String> {
@@ -386,6 +390,7 @@ fn send_all(
         match read(command, input, progress, uploader) {
             Ok(()) => {}
             Err(error) if error.is::<input::Unreadable>() => {
+                missing_input::note_loss();
                 uploader.say(format!("{error:#}"));
                 failed += 1;
             }

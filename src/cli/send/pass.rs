@@ -12,6 +12,7 @@ use super::upload::Uploader;
 use super::{SendCommand, read};
 use crate::cli::client::Client;
 use crate::cli::output::shown;
+use crate::missing_input;
 use crate::terminal::note;
 
 /// The counts of some inputs.
@@ -19,7 +20,6 @@ use crate::terminal::note;
 pub(super) struct Sent {
     pub(super) unreadable: usize,
     pub(super) accepted: u64,
-    pub(super) rejected: u64,
     pub(super) has_records_without_time: bool,
     pub(super) has_skipped: bool,
 }
@@ -45,6 +45,7 @@ pub(super) fn send(
             Err(error) if error.is::<Unreadable>() => {
                 // The advice for a format must not lead to the configured server.
                 let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
+                missing_input::note_loss();
                 note_once(progress, &text);
                 sent.unreadable += 1;
             }
@@ -55,12 +56,7 @@ pub(super) fn send(
     let tally = &uploader.tally;
     print_notices(command, tally, sent.has_skipped, progress);
     let has_records_without_time = tally.has_records_without_time();
-    Ok(Sent {
-        accepted: tally.accepted,
-        rejected: tally.rejected,
-        has_records_without_time,
-        ..sent
-    })
+    Ok(Sent { accepted: tally.accepted, has_records_without_time, ..sent })
 }
 
 /// Prints what the reader and the server had to assume. The counts lack the skipped records.

@@ -98,6 +98,7 @@ impl<'a> Preview<'a> {
             output.line(&format!("{}:", shown(&file.name)))?;
             file.shown.iter().try_for_each(|line| output.line(&format!("  {line}")))?;
             for (line, reason) in &file.rejected {
+                crate::missing_input::note_loss();
                 output.line(&format!("  line {line} would be refused: {}", visible(reason)))?;
             }
             self.changes(file).iter().try_for_each(|line| output.line(&format!("  {line}")))?;

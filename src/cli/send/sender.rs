@@ -31,7 +31,7 @@ pub(super) struct Report {
 impl Report {
     /// Counts and names a line of a file that is not stored.
     pub(super) fn reject(&mut self, file: &str, line: u64, reason: &str) {
-        self.tally.rejected += 1;
+        self.tally.reject(1);
         self.notes.push(format!("{file}:{line}: {reason}"));
     }
 }
@@ -120,6 +120,11 @@ impl Sender {
             return halves.into_iter().try_for_each(|half| self.batch(half));
         }
 
+        // OTLP does not retry 500, but a proxy may answer it during an outage.
+        if status == StatusCode::INTERNAL_SERVER_ERROR {
+            return Err(self.delivery.client.unavailable(response));
+        }
+
         let (_, error) = self.delivery.client.refusal(response);
         // These speak about this batch; all else (no permission, no such route) speaks about every
         // one.
@@ -133,7 +138,7 @@ impl Sender {
             let lines = lines.saturating_sub(batch.head_lines);
             let records = if batch.pieces.is_empty() { lines } else { batch.records }.max(1);
             // One of them is counted where it is named.
-            self.report.tally.rejected += records - 1;
+            self.report.tally.reject(records - 1);
             let which = match records {
                 1 => String::new(),
                 _ => format!("{} from here on ", plural(records, "record")),
@@ -189,7 +194,7 @@ impl Sender {
                 for rejected in &answer.rejected {
                     self.reject(batch.line_in_file(rejected.line as u64), &rejected.reason);
                 }
-                self.report.tally.rejected += answer.rejected_more.unwrap_or(0) as u64;
+                self.report.tally.reject(answer.rejected_more.unwrap_or(0) as u64);
             }
             Target::OtlpJson(_) | Target::Zipkin | Target::Jaeger => {
                 let answer: OtlpAnswer = self.delivery.client.parse("/v1", response)?;
@@ -218,7 +223,7 @@ impl Sender {
 
     fn otlp_taken(&mut self, batch: &Batch, rejected: u64, message: &str) {
         self.report.tally.accepted += batch.records.saturating_sub(rejected);
-        self.report.tally.rejected += rejected;
+        self.report.tally.reject(rejected);
         if rejected > 0 {
             let text = format!(
                 "{}: from {} {} on: {} rejected: {message}",

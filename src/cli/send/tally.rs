@@ -6,6 +6,7 @@ use needle_ingest::TextNotice;
 
 use super::super::output::{commas, plural};
 use super::lines;
+use crate::missing_input;
 
 /// The counts of some batches.
 #[derive(Default)]
@@ -47,6 +48,14 @@ impl Tally {
         }
     }
 
+    /// Counts records that are not stored. The command then fails, however it ends.
+    pub(super) fn reject(&mut self, records: u64) {
+        self.rejected += records;
+        if records > 0 {
+            missing_input::note_loss();
+        }
+    }
+
     /// Counts records of a file for which the server had to assume something.
     pub(super) fn add_notice(&mut self, file: &str, notice: &str, count: u64) {
         let (counted, files) = self.notices.entry(notice.to_owned()).or_default();
@@ -66,7 +75,7 @@ impl Tally {
     pub(super) fn reject_deleted(&mut self, file: &str, records: u64) {
         self.accepted = self.accepted.saturating_sub(records);
         self.repeats = self.repeats.saturating_sub(records);
-        self.rejected += records;
+        self.reject(records);
         self.deleted += records;
         self.files_with_deleted.insert(file.to_owned());
     }

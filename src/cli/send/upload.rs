@@ -88,7 +88,7 @@ impl<'a> Uploader<'a> {
         command: &SendCommand,
     ) -> Uploader<'a> {
         Uploader {
-            delivery: Arc::new(Delivery::new(client.clone(), progress.clone())),
+            delivery: Arc::new(Delivery::new(command, client.clone(), progress.clone())),
             command: Arc::new(command.clone()),
             progress,
             current: None,

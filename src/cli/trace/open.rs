@@ -34,6 +34,9 @@ pub(crate) struct OpenCommand {
     #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
     #[arg(requires = "files")]
     timezone: Option<jiff::tz::TimeZone>,
+    /// With --file: keep the exit code if some lines cannot be read.
+    #[arg(long, requires = "files")]
+    allow_partial: bool,
     #[command(flatten)]
     pub(crate) files: FileArguments,
     #[command(flatten)]

@@ -44,7 +44,7 @@ pub(super) fn expired_certificate(server: &ServerArguments) -> Option<CheckResul
 /// Returns a warning if a server runs, but cannot be reached with these settings.
 pub(super) fn unreachable(client: &Client, settings: &Settings) -> Option<CheckResult> {
     let url = client.url();
-    let found = match client.open("/readyz", &[], &[], None) {
+    let found = match client.open("/readyz", &[], &[]) {
         Ok(mut answer) => {
             let body = answer.body_mut().read_to_string().unwrap_or_default();
             if !body.starts_with(SPEAKS_TLS) {
@@ -67,7 +67,7 @@ pub(super) fn unreachable(client: &Client, settings: &Settings) -> Option<CheckR
 
 /// Returns whether the server requires a token, and the client has none.
 pub(super) fn lacks_token(client: &Client) -> bool {
-    let status = || client.open("/api/v1/status", &[], &[], None);
+    let status = || client.open("/api/v1/status", &[], &[]);
     client.bearer().is_none() && status().is_ok_and(|answer| answer.status() == 401)
 }
 

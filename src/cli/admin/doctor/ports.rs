@@ -130,7 +130,7 @@ impl Port<'_> {
         ];
         let answer = super::client(&server, TIMEOUT).and_then(|client| match body {
             Some(body) => client.post(path, &[], &headers, body.as_bytes()),
-            None => client.open(path, &[], &[], None),
+            None => client.open(path, &[], &[]),
         });
         match answer.map(|answer| answer.status().as_u16()) {
             Ok(200) => self.good(format!("{address} {good}")),

@@ -43,7 +43,7 @@ fn roles_in(body: &str) -> NodeRoles {
 /// Whether a server is ready, and its roles if one answers. Without a server there is only an error
 /// if it was named.
 pub(super) fn readiness(client: &Client, is_named: bool) -> (CheckResult, Option<NodeRoles>) {
-    let mut answer = match client.open("/readyz", &[], &[], None) {
+    let mut answer = match client.open("/readyz", &[], &[]) {
         Ok(answer) => answer,
         Err(error) if is_named => {
             let fix =

@@ -10,6 +10,7 @@ use needle_api::{ServiceSummary, ServicesAnswer};
 use super::{Numbers, query_parameter, table};
 use crate::cli::arguments::{FileArguments, ServerArguments, TimeRange, parse_zone};
 use crate::cli::client::Client;
+use crate::cli::files::{self, KeptRecords};
 use crate::cli::output::rows::{self, Parsed};
 use crate::cli::output::{shown, verdict};
 use crate::cli::response_reader::Received;
@@ -43,6 +44,9 @@ pub(crate) struct TopCommand {
     #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
     #[arg(requires = "files")]
     timezone: Option<jiff::tz::TimeZone>,
+    /// With --file: keep the exit code if some lines cannot be read.
+    #[arg(long, requires = "files")]
+    allow_partial: bool,
     #[command(flatten)]
     pub(crate) files: FileArguments,
     #[command(flatten)]
@@ -63,8 +67,11 @@ enum SortKey {
 
 /// Runs the command.
 pub(crate) fn run(command: &TopCommand) -> anyhow::Result<ExitStatus> {
+    // A request in the window may have records before it.
+    let kept = KeptRecords::Recent(command.window.saturating_mul(2));
+    let files = files::named().inspect(|files| files.keep_only(kept));
     let client = Client::new(&command.server)?;
-    let files = crate::cli::files::named().inspect(|files| files.follow_pipes());
+    let files = files.inspect(|files| files.follow_pipes());
     let source = if files.is_some() { "files" } else { client.url() };
     let window = SignedDuration::try_from(command.window).context("--window is too long")?;
     let query = query_parameter(&command.query, &command.server, false)?;

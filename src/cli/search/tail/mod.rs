@@ -1,13 +1,16 @@
 //! `needle tail`: prints new records as the server accepts them.
 
+mod history;
 pub(crate) mod sse;
 
 use std::collections::HashSet;
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -15,13 +18,14 @@ use super::selecting::SelectingArguments;
 use crate::cli::arguments::{
     FileArguments, OutputArguments, RANGE_DEFAULT, ServerArguments, TimeArguments, TimeRange,
 };
-use crate::cli::client::{Client, Search, remove_refused, rows_parameter};
-use crate::cli::files;
+use crate::cli::client::{Client, Search, is_retryable, remove_refused, rows_parameter};
+use crate::cli::files::{self, KeptRecords};
 use crate::cli::output::{LineKind, Printer, commas};
-use crate::cli::response_reader::{Record, oldest_first};
+use crate::cli::response_reader::Record;
 use crate::cli::suggestions::print_looser;
 use crate::exit::{ExitStatus, TimedOut};
-use crate::terminal;
+use crate::{missing_input, terminal};
+use history::History;
 use sse::{Event, EventStream};
 
 /// Follow new records that match
@@ -48,6 +52,9 @@ pub(crate) struct TailCommand {
     since: Option<String>,
     #[command(flatten)]
     output: OutputArguments,
+    /// With --file: keep the exit code if some lines cannot be read.
+    #[arg(long, requires = "files")]
+    allow_partial: bool,
     #[command(flatten)]
     pub(crate) files: FileArguments,
     #[command(flatten)]
@@ -84,15 +91,38 @@ pub(crate) fn follow(
     anyhow::ensure!(time.until.is_none(), "--until has no effect on new records: leave it out");
     let now = output.now();
     let since = (!time.is_empty()).then(|| time.range(&now)).transpose()?;
-    crate::shutdown::on_ctrl_c(exit_interrupted)?;
+    crate::shutdown::exit_at_ctrl_c()?;
+    let printer = Printer::new(&output)?;
+
+    // A server sends the last matches itself, but that of files has dropped most of them by then.
+    let last_lines = lines.unwrap_or(LINES_DEFAULT);
+    let (earlier, backfill) = match since {
+        Some(range) => (Some((range, lines.filter(|lines| *lines > 0))), 0),
+        None if last_lines == 0 => (None, 0),
+        None if files::named().is_some() => (Some((TimeRange::default(), Some(last_lines))), 0),
+        None => (None, last_lines),
+    };
+    let history = Arc::new(Mutex::new(earlier.map(|(range, limit)| {
+        let limit = if output.quiet { Some(1) } else { limit };
+        History::new(query.clone(), range, limit, printer.needs_rows())
+    })));
+    if let Some(files) = files::named() {
+        let history = history.clone();
+        let save = move |client: &Client| history.lock().as_mut().is_none_or(|it| it.save(client));
+        files.keep_only(KeptRecords::Unread(Arc::new(save)));
+    }
+
+    let client = Client::new(server)?;
+    let first_new = files::named().map(|files| files.begin_tail());
     let mut tail = Tail {
-        client: Client::new(server)?,
-        printer: Printer::new(&output)?,
+        client,
+        printer,
         query,
-        backfill: if since.is_some() { 0 } else { lines.unwrap_or(LINES_DEFAULT) },
-        history: since.map(|range| (range, lines.filter(|lines| *lines > 0))),
+        backfill,
+        history: history.lock().take(),
+        first_new,
         printed: HashSet::new(),
-        cursor: None,
+        cursor: first_new.map(|record_id| record_id.to_string()),
         seen: 0,
         ends_at_match: output.quiet,
     };
@@ -110,9 +140,11 @@ pub(crate) fn follow(
     tail.printer.finish(&output)?;
     match outcome {
         // After --timeout the command ends; that is no failure.
-        Err(error) if error.downcast_ref::<TimedOut>().is_some() => {
-            Ok(if tail.seen > 0 { ExitStatus::Found } else { ExitStatus::TimedOut })
-        }
+        Err(error) if error.downcast_ref::<TimedOut>().is_some() => Ok(match tail.seen {
+            _ if missing_input::fails_command() => ExitStatus::Partial,
+            0 => ExitStatus::TimedOut,
+            _ => ExitStatus::Found,
+        }),
         outcome => {
             outcome.map(|()| if tail.seen > 0 { ExitStatus::Found } else { ExitStatus::Nothing })
         }
@@ -124,9 +156,11 @@ struct Tail {
     printer: Printer,
     query: String,
     backfill: usize,
-    /// Records to print before the new ones: their time range, and up to how many.
-    history: Option<(TimeRange, Option<usize>)>,
-    /// Keys of the records of the history. Some of them may come as new records too.
+    /// None once it is printed.
+    history: Option<History>,
+    /// The id of the first new record. Only files tell it.
+    first_new: Option<u64>,
+    /// Without that id, the keys of the records of the history. Some may come as new records too.
     printed: HashSet<String>,
     /// Position after the last event; none before the first.
     cursor: Option<String>,
@@ -143,7 +177,7 @@ impl Tail {
         let mut connected = false;
         loop {
             let begun = Instant::now();
-            let broken = match self.connect() {
+            let broken = match self.connect(connected) {
                 Ok(mut events) => {
                     // After connecting, so that no record is missed between the two.
                     self.print_history()?;
@@ -175,45 +209,25 @@ impl Tail {
             if pause == RECONNECT_MIN {
                 terminal::note(&format!("{broken}; connecting again"));
             }
-            if self.client.is_overdue() {
-                return Err(TimedOut.into());
-            }
-            std::thread::sleep(pause);
+            self.client.pause(pause)?;
             pause = (pause * 2).min(RECONNECT_MAX);
         }
     }
 
-    /// Prints the records since the time that `--since` names.
     fn print_history(&mut self) -> anyhow::Result<()> {
-        let Some((range, limit)) = self.history.take() else { return Ok(()) };
-        let limit = if self.ends_at_match { Some(1) } else { limit };
-        let search = Search { query: self.query.clone(), range, newest_first: limit.is_some() };
-        let mut records = Vec::new();
-        let mut pages = self.client.search(&search, limit).with_rows(self.printer.needs_rows());
-        for raw in pages.by_ref().take(limit.unwrap_or(usize::MAX)) {
-            let raw = raw?;
-            let record: Record = serde_json::from_str(raw.get())?;
-            self.printed.insert(record.key());
-            if search.newest_first {
-                records.push((raw, record));
-            } else {
-                self.printer.record(&raw, LineKind::None)?;
+        let Some(history) = self.history.take() else { return Ok(()) };
+        history.print(&self.client, &mut self.printer, |record_id| {
+            match self.first_new {
+                Some(first_new) if record_id >= first_new => return false,
+                Some(_) => {}
+                None => _ = self.printed.insert(record_id.to_string()),
             }
             self.seen += 1;
-        }
-        self.printer.align(records.iter().map(|(raw, _)| raw.as_ref()));
-        oldest_first(&mut records);
-        for (raw, _) in &records {
-            self.printer.record(raw, LineKind::None)?;
-        }
-        if pages.completeness.is_partial() {
-            self.printer.flush()?;
-            terminal::note(&format!("the earlier records are {}", pages.completeness.words()));
-        }
-        Ok(())
+            true
+        })
     }
 
-    fn connect(&mut self) -> anyhow::Result<EventStream<Box<dyn io::Read>>> {
+    fn connect(&mut self, is_again: bool) -> anyhow::Result<EventStream<Box<dyn io::Read>>> {
         let mut parameters = vec![("q", self.query.clone())];
         let mut headers = vec![("accept", "text/event-stream".to_owned())];
         match &self.cursor {
@@ -221,15 +235,18 @@ impl Tail {
             None => parameters.push(("backfill", self.backfill.to_string())),
         }
         parameters.extend(rows_parameter(self.printer.needs_rows()));
+        let client = self.client.with_silence_max(SILENCE_MAX);
         loop {
-            let response =
-                self.client.open("/api/v1/tail", &parameters, &headers, Some(SILENCE_MAX))?;
+            let response = client.open("/api/v1/tail", &parameters, &headers)?;
             let status = response.status();
             if status.is_success() {
                 let body = response.into_body().into_with_config().limit(u64::MAX);
                 return Ok(EventStream::new(Box::new(body.reader())));
             }
-            let (_, error) = self.client.refusal(response);
+            if is_again && is_retryable(status) {
+                return Err(client.unavailable(response));
+            }
+            let (_, error) = client.refusal(response);
             if !remove_refused(&mut parameters, &error) {
                 return Err(if status.is_client_error() { error.context(Refused) } else { error });
             }
@@ -248,7 +265,7 @@ impl Tail {
             }
             match events.next() {
                 Ok(Some(event)) => {
-                    let is_last = is_end_of_files(&event);
+                    let is_last = is_end_of_files(&event)?;
                     self.event(event)?;
                     if is_last {
                         break;
@@ -277,6 +294,9 @@ impl Tail {
             "gap" => {
                 let Gap { skipped } = serde_json::from_str(&event.data)
                     .context("the server sent a gap that cannot be read")?;
+                if files::named().is_some() {
+                    missing_input::note_loss();
+                }
                 // After the records before the gap.
                 self.printer.flush()?;
                 terminal::note(&match skipped {
@@ -300,23 +320,20 @@ impl Tail {
 }
 
 /// Tells the files how far the tail is. Returns whether they have no further record.
-fn is_end_of_files(event: &Event) -> bool {
+fn is_end_of_files(event: &Event) -> anyhow::Result<bool> {
     let position = || event.id.as_ref()?.parse().ok();
-    let Some((files, position)) = files::named().zip(position()) else { return false };
+    let Some((files, position)) = files::named().zip(position()) else { return Ok(false) };
     files.note_tail_position(position);
 
     // Several records may have one position, but a heartbeat follows them all.
-    event.name == "heartbeat" && files.have_ended_before(position)
+    if event.name != "heartbeat" {
+        return Ok(false);
+    }
+    files.drop_read_records()?;
+    Ok(files.have_ended_before(position))
 }
 
 /// The server refused the request.
 #[derive(Debug, thiserror::Error)]
 #[error("the server refused to follow")]
 struct Refused;
-
-/// Exits after the current line, with 128 + SIGINT, as shells expect.
-fn exit_interrupted() {
-    // The printing thread holds this lock while it writes whole lines.
-    let _stdout = io::stdout().lock();
-    crate::temporary_folder::remove_and_exit(130);
-}

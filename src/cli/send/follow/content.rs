@@ -70,6 +70,16 @@ impl Content {
         Ok(())
     }
 
+    /// Whether it holds a decompressor, which may take megabytes.
+    pub(super) fn has_decoder(&self) -> bool {
+        self.decoder.is_some()
+    }
+
+    /// Frees the decompressor. The next read decompresses the file from its beginning.
+    pub(super) fn drop_decoder(&mut self) {
+        self.decoder = None;
+    }
+
     /// How many bytes it has.
     pub(super) fn length(&mut self) -> io::Result<u64> {
         if self.is_compressed && self.length.is_none() {

@@ -104,6 +104,11 @@ impl FollowedFile {
         self.place.as_ref().is_some_and(|(_, stamp)| Some(*stamp) != self.position.stamp)
     }
 
+    /// Whether it has lines that are neither skipped nor in a batch yet.
+    pub(super) fn is_unfinished(&self) -> bool {
+        !self.position.is_complete && !self.position.is_skipped
+    }
+
     /// Opens the file and looks whether it still has the content. If not, the content is lost.
     pub(super) fn refresh(&mut self, now: Timestamp) -> io::Result<Option<&mut Content>> {
         let content = match (self.content.take(), &self.place) {
@@ -224,7 +229,7 @@ impl FollowedFile {
             Ok(_) => lines(BatchKind::Lines),
             Err(reason) => {
                 if !self.is_of_start {
-                    outbox.say(format!("{}: {reason}", position.log.path.display()));
+                    outbox.say_lost(format!("{}: {reason}", position.log.path.display()));
                 }
                 position.is_skipped = true;
                 return Ok(false);
@@ -311,7 +316,9 @@ impl FollowedFile {
                 while let Some(piece) = cutter.pop() {
                     match piece {
                         Piece::Body(body) => outbox.push(&position.log, *kind, body),
-                        Piece::Rejected(line, why) => outbox.say(format!("{name}:{line}: {why}")),
+                        Piece::Rejected(line, why) => {
+                            outbox.say_lost(format!("{name}:{line}: {why}"));
+                        }
                         Piece::Notice(it) => outbox.say(lines::sentence(it, &name.to_string())),
                     }
                 }
@@ -324,7 +331,8 @@ impl FollowedFile {
                 let lines: Vec<u8> = rest.drain(..whole.unwrap_or(rest.len())).collect();
                 position.offset += lines.len() as u64;
                 if whole.is_none() {
-                    outbox.say(format!("{name}: bytes that are no OTLP protobuf are not sent"));
+                    outbox
+                        .say_lost(format!("{name}: bytes that are no OTLP protobuf are not sent"));
                 } else if !lines.is_empty() {
                     let body = LineBody { lines, first_line: 1, ..LineBody::default() };
                     outbox.push(&position.log, BatchKind::Messages, body);
@@ -337,7 +345,7 @@ impl FollowedFile {
                 let body = LineBody { lines, first_line: 1, ..LineBody::default() };
                 outbox.push(&position.log, BatchKind::Documents, body);
                 if let Some(problem) = documents.problem() {
-                    outbox.say(format!("{name}: {problem}"));
+                    outbox.say_lost(format!("{name}: {problem}"));
                 }
             }
         }

@@ -4,6 +4,9 @@
 //! lines arrive in their order, and the lines that must wait stay in their file and take no memory.
 //! They then go into one larger batch. The logs take turns, so a busy one delays no other for long.
 //! A few busy logs need not wait for a free request, so many quiet ones do not hold them back.
+//!
+//! A deleted file is lost when this process ends. So its log waits only for room in the queue, and
+//! its lines reach the journal during an outage too.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -115,6 +118,9 @@ impl<'a> Follower<'a> {
 
     /// Returns whether the queue takes the next batch of a log.
     fn has_room_for(&self, log: u64) -> bool {
+        if self.contents[&log].iter().any(|index| self.tracker.has_deleted_lines(*index)) {
+            return !self.queue.has_all_bytes();
+        }
         let is_preferred = self.busy.len() <= self.busy_max && self.busy.contains(&log);
         let is_full = if is_preferred { self.queue.has_all_bytes() } else { self.queue.is_full() };
         !is_full && !self.queue.has_file(log)

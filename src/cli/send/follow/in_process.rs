@@ -62,9 +62,15 @@ pub(in super::super) fn run_in_process(
     sent.has_records_without_time |= follower.tally.has_records_without_time();
     caught_up(sent, !followed.is_empty());
 
+    // The tracker also knows the archives beside a named log, which no other command reads.
+    let named = Vec::from_iter(command.files.iter().filter_map(|path| path.canonicalize().ok()));
+    let is_named = |archive: &Archive| {
+        archive.input.path.iter().any(|path| named.iter().any(|named| path.starts_with(named)))
+    };
+
     // Other archives were renamed or have appeared since the command listed the files.
     loop {
-        let archives = follower.tracker.take_archives().into_iter();
+        let archives = follower.tracker.take_archives().into_iter().filter(is_named);
         let new = archives.filter_map(|archive| imported.claim_archive(archive));
         pass::send(&once, client, new, None, &ProgressBar::hidden())?;
 

@@ -60,9 +60,12 @@ pub(super) fn list<'p>(
         let mut listing = Listing::default();
         // A log is missing for a moment while it is rotated.
         if let Some(error) = listing.add(path).err().filter(|_| known.is_empty() || path.exists()) {
-            outbox.say(format!("{} cannot be read: {error}; waiting for it", path.display()));
+            outbox.say_unreadable(format!(
+                "{} cannot be read: {error}; waiting for it",
+                path.display()
+            ));
         }
-        listing.unreadable.iter().for_each(|error| outbox.say(error.to_string()));
+        listing.unreadable.iter().for_each(|error| outbox.say_unreadable(error.to_string()));
         let folder = path.canonicalize().ok().filter(|folder| folder.is_dir());
         let is_outside = |log: &Path| folder.as_ref().is_none_or(|it| !log.starts_with(it));
         let inputs = listing.inputs.iter().chain(&listing.dangling);
@@ -75,7 +78,8 @@ pub(super) fn list<'p>(
         for input in &listing.inputs {
             let (Some(log), Some(file), true) = (log_of(input), &input.metadata, input.is_file())
             else {
-                outbox.say(format!("{}: is no file: pipe it into `needle send`", input.name()));
+                outbox
+                    .say_lost(format!("{}: is no file: pipe it into `needle send`", input.name()));
                 continue;
             };
             let (path, stamp, argument) = (log.path.clone(), Stamp::of(file), argument.clone());

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::LineBody;
 use super::position::{Log, base64_text};
+use crate::missing_input;
 
 /// So many messages are remembered, in order not to repeat them.
 const SAID_MAX: usize = 100_000;
@@ -42,6 +43,8 @@ pub(super) struct Outbox {
     batches: Vec<PendingBatch>,
     notes: Vec<String>,
     said: HashSet<String>,
+    /// Whether a file could not be read since the end of the last search.
+    has_unreadable: bool,
 }
 
 impl Outbox {
@@ -77,6 +80,23 @@ impl Outbox {
         if self.said.insert(text.clone()) {
             self.notes.push(text);
         }
+    }
+
+    /// Tells the user of lines that are never sent. The command then fails.
+    pub(super) fn say_lost(&mut self, text: String) {
+        missing_input::note_loss();
+        self.say(text);
+    }
+
+    /// Tells the user of a file that is tried again. The command fails if it ends meanwhile.
+    pub(super) fn say_unreadable(&mut self, text: String) {
+        self.has_unreadable = true;
+        self.say(text);
+    }
+
+    /// Notes the end of a search. It has tried each unreadable file again.
+    pub(super) fn end_search(&mut self) {
+        missing_input::set_unreadable(std::mem::take(&mut self.has_unreadable));
     }
 
     pub(super) fn drop_notes(&mut self) {

@@ -3,10 +3,9 @@
 use std::io::Cursor;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use indicatif::ProgressBar;
-use parking_lot::Mutex;
 
 use super::super::delivery::Delivery;
 use super::super::detect::{self, DetectedFormat};
@@ -15,8 +14,9 @@ use super::super::sender::Sender;
 use super::super::tally::Tally;
 use super::super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf, read_from};
 use super::outbox::{BatchKind, PendingBatch};
-use crate::cli::client::Client;
+use crate::cli::client::{Client, Outage};
 use crate::exit::TimedOut;
+use crate::missing_input;
 use crate::terminal::note;
 
 /// Time after which a batch is tried again that the server did not take.
@@ -28,30 +28,28 @@ pub(super) struct BatchSender {
     progress: ProgressBar,
     /// Whether the server has taken a batch of this run, so that its address and token are right.
     has_delivered: AtomicBool,
-    /// When the user was last told of a retry.
-    retry_noted: Mutex<Option<Instant>>,
 }
 
 impl BatchSender {
     pub(super) fn new(command: &SendCommand, client: &Client, bar: &ProgressBar) -> BatchSender {
         BatchSender {
             command: Arc::new(command.clone()),
-            delivery: Arc::new(Delivery::new(client.clone(), bar.clone())),
+            delivery: Arc::new(Delivery::new(command, client.clone(), bar.clone())),
             progress: bar.clone(),
             has_delivered: AtomicBool::new(false),
-            retry_noted: Mutex::new(None),
         }
     }
 
-    /// Sends a batch, and tries again after each error once the server has taken any batch.
+    /// Sends a batch through any outage. A refusal is final until the server has taken a batch.
     pub(super) fn send_until_stored(&self, batch: &PendingBatch) -> anyhow::Result<()> {
         loop {
             let Err(error) = self.send(batch) else { return Ok(()) };
-            if !self.has_delivered.load(Ordering::Relaxed) || error.is::<TimedOut>() {
+            let may_pass = error.is::<Outage>() || self.has_delivered.load(Ordering::Relaxed);
+            if !may_pass || error.is::<TimedOut>() {
                 return Err(error);
             }
-            self.note_retry(&error);
-            std::thread::sleep(RETRY_INTERVAL);
+            self.delivery.note_retry(&error);
+            self.delivery.client.pause(RETRY_INTERVAL)?;
         }
     }
 
@@ -68,6 +66,7 @@ impl BatchSender {
                 Ok(report.tally)
             }
             Err(error) if error.is::<Unreadable>() => {
+                missing_input::note_loss();
                 report.notes.push(format!("{error:#}"));
                 Ok(report.tally)
             }
@@ -77,15 +76,6 @@ impl BatchSender {
             self.progress.suspend(|| note(text));
         }
         outcome
-    }
-
-    /// Tells the user of a retry, once for all requests that fail at about the same time.
-    fn note_retry(&self, error: &anyhow::Error) {
-        let mut noted = self.retry_noted.lock();
-        if noted.is_none_or(|noted| noted.elapsed() >= RETRY_INTERVAL) {
-            *noted = Some(Instant::now());
-            note(&format!("{error:#}; trying again in {} s", RETRY_INTERVAL.as_secs()));
-        }
     }
 }
 

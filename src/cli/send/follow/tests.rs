@@ -697,3 +697,48 @@ fn a_busy_log_does_not_wait_for_all_quiet_ones() {
     let of_busy = world.stored.iter().filter(|batch| batch.log.path.ends_with("busy.log")).count();
     assert!(of_busy >= 6, "{:?}", world.events);
 }
+
+/// A follower whose server answers nothing, with one request for `logs/a.log`.
+fn world_in_outage() -> World {
+    let mut world = World::new(&["logs"]);
+    (world.is_slow, world.limits.requests_max) = (true, 1);
+    world.append("logs/a.log", "a 0\n");
+    world.run(3);
+    assert_eq!(world.requests.len(), 1);
+    world
+}
+
+#[test]
+fn files_that_come_and_go_during_an_outage_are_sent_also_after_a_restart() {
+    for restarts in [false, true] {
+        let mut world = world_in_outage();
+        world.append("logs/b.log", "b 0\n");
+        world.rename("logs/a.log", "logs/a.log.1");
+        world.append("logs/a.log", "a 1\n");
+        world.run(1);
+        ["logs/a.log", "logs/a.log.1", "logs/b.log"].iter().for_each(|name| world.remove(name));
+        world.run(90);
+        if restarts {
+            world.kill();
+        }
+        world.is_slow = false;
+        world.expect(&["a 0", "a 1", "b 0"]);
+    }
+}
+
+#[test]
+fn compressed_copies_that_come_and_go_during_an_outage_are_sent() {
+    let mut world = world_in_outage();
+    let copy = |number: u32| format!("logs/a.log.{number}.gz");
+    for number in 1..=4 {
+        world.append("logs/a.log", format!("a {number}\n"));
+        world.run(1);
+        world.append(&copy(number), gzip(&world.bytes("logs/a.log")));
+        world.truncate("logs/a.log");
+        world.run(1);
+    }
+    (1..=4).for_each(|number| world.remove(&copy(number)));
+    world.run(90);
+    world.is_slow = false;
+    world.expect(&["a 0", "a 1", "a 2", "a 3", "a 4"]);
+}

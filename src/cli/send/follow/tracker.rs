@@ -38,8 +38,8 @@ use super::successor::{self, ROTATION_TIME, Share};
 const LOST_TIME_MAX: Duration = Duration::from_secs(7 * 86_400);
 /// So many lost contents are remembered beyond the time of a rotation.
 const LOST_MAX: usize = 10_000;
-/// A compressed file stays open while it is read, or it would be decompressed for each batch.
-const COMPRESSED_OPEN_MAX: usize = 2;
+/// A compressed file keeps its decoder while it is read, or each batch would decompress it anew.
+const DECODERS_MAX: usize = 2;
 
 /// All contents, and the files that have them.
 pub(super) struct Tracker<'a> {
@@ -56,7 +56,7 @@ pub(super) struct Tracker<'a> {
     /// Only for `--file`, which imports them.
     compressed_archives: Vec<Archive>,
     open_max: usize,
-    /// How many files are open, and how many of them are compressed.
+    /// How many files are open, and how many of them have a decoder.
     open: (usize, usize),
 }
 
@@ -171,9 +171,11 @@ impl<'a> Tracker<'a> {
     /// Reads up to a batch of a content. Returns whether it has more.
     pub(super) fn read(&mut self, index: usize, now: Timestamp, outbox: &mut Outbox) -> bool {
         let (command, file) = (self.command, &self.files[index]);
-        let is_compressed =
-            file.place.as_ref().is_some_and(|(path, _)| rotation::is_compressed(path));
-        if is_compressed && file.content.is_none() && self.open.1 >= COMPRESSED_OPEN_MAX {
+        let lacks_decoder = match &file.content {
+            Some(content) => content.is_compressed && !content.has_decoder(),
+            None => file.place.as_ref().is_some_and(|(path, _)| rotation::is_compressed(path)),
+        };
+        if lacks_decoder && self.open.1 >= DECODERS_MAX {
             return false;
         }
         let read = self.with_file(index, |file| file.read(command, now, outbox));
@@ -189,11 +191,14 @@ impl<'a> Tracker<'a> {
         let before = open_count(file);
         let result = act(file);
         let others = (self.open.0 - before.0, self.open.1 - before.1);
-        let is_full = match open_count(file) {
-            (_, 1) => others.1 >= COMPRESSED_OPEN_MAX || file.position.is_complete,
-            _ => others.0 >= self.open_max,
-        };
-        if is_full || file.position.is_skipped {
+        if others.1 >= DECODERS_MAX {
+            file.content.iter_mut().for_each(Content::drop_decoder);
+        }
+        let is_closed = file.content.as_ref().is_some_and(|content| {
+            let is_finished = content.is_compressed && file.position.is_complete;
+            is_finished || others.0 >= self.open_max && !content.has_decoder()
+        });
+        if is_closed || file.position.is_skipped {
             file.content = None;
         }
         let after = open_count(file);
@@ -216,7 +221,7 @@ impl<'a> Tracker<'a> {
             unknown.retain(|candidate| {
                 let is_taken = self.take_successor(candidate, share, &lost, now, outbox);
                 !is_taken
-                    .inspect_err(|error| report(&candidate.path, error, outbox))
+                    .inspect_err(|error| report_candidate(candidate, error, outbox))
                     .unwrap_or(true)
             });
         }
@@ -225,7 +230,7 @@ impl<'a> Tracker<'a> {
         let known = self.files.len();
         for candidate in unknown {
             if let Err(error) = self.take_other(&candidate, known, now, outbox) {
-                report(&candidate.path, &error, outbox);
+                report_candidate(&candidate, &error, outbox);
             }
         }
         self.files[known..].sort_by_key(|file| file.position.stamp.map(|stamp| stamp.modified));
@@ -233,6 +238,30 @@ impl<'a> Tracker<'a> {
         if !std::mem::replace(&mut self.has_searched, true) {
             self.report_replaced(known, now, outbox);
         }
+        self.open_unfinished(now, outbox);
+        outbox.end_search();
+    }
+
+    /// Opens the files whose lines may have to wait for the server, so that a deletion loses none.
+    fn open_unfinished(&mut self, now: Timestamp, outbox: &mut Outbox) {
+        for index in 0..self.files.len() {
+            let file = &self.files[index];
+            let is_closed = file.place.is_some() && file.content.is_none();
+            let is_wanted = is_closed && file.is_unfinished() && self.open.0 < self.open_max;
+
+            // The search has not seen whether a deleted file has grown.
+            if (is_wanted || file.place.is_none() && file.content.is_some())
+                && let Err(error) = self.with_file(index, |file| file.refresh(now).map(drop))
+            {
+                report(&self.files[index].position.log.path, &error, outbox);
+            }
+        }
+    }
+
+    /// Whether a content has unsent lines that only this process can still read.
+    pub(super) fn has_deleted_lines(&self, index: usize) -> bool {
+        let file = &self.files[index];
+        file.place.is_none() && file.content.is_some() && file.is_unfinished()
     }
 
     /// Reports the logs whose content of the last run is in no file any more.
@@ -289,7 +318,7 @@ impl<'a> Tracker<'a> {
                 } else {
                     successor::take_name(&mut file.position, &candidate);
                 }
-                if is_full && file.is_silent_for(CLOSE_SILENCE, now) {
+                if is_full && !file.is_unfinished() && file.is_silent_for(CLOSE_SILENCE, now) {
                     file.content = None;
                 }
             });
@@ -524,13 +553,15 @@ impl<'a> Tracker<'a> {
         outbox: &mut Outbox,
     ) -> io::Result<bool> {
         let name = candidate.path.display();
+        let say =
+            if candidate.reason == Reason::BesideLog { Outbox::say } else { Outbox::say_lost };
         if content.is_cut {
-            outbox.say(format!("{name}: the compressed data is damaged: its end is not sent"));
+            say(outbox, format!("{name}: the compressed data is damaged: its end is not sent"));
         }
         let head = Head::read(&mut content.reader(), self.command)?;
         match head.format(self.command.format, candidate.reason != Reason::Named) {
             Err(reason) if !input::has_compressed_messages(&head.bytes) => {
-                outbox.say(format!("{name}: {reason}"));
+                say(outbox, format!("{name}: {reason}"));
                 Ok(false)
             }
             _ => Ok(head.bytes.iter().any(|byte| *byte != 0)),
@@ -593,7 +624,9 @@ impl<'a> Tracker<'a> {
                 has_passed(LINE_SILENCE, since, now) && !has_passed(CLOSE_SILENCE, since, now);
             if is_new && is_unread && !position.is_complete && !position.is_skipped {
                 let name = position.log.path.display();
-                outbox.say(format!("{name} was removed before it was read: lines may be missing"));
+                outbox.say_lost(format!(
+                    "{name} was removed before it was read: lines may be missing"
+                ));
             }
         }
         lost.sort_unstable();
@@ -607,14 +640,23 @@ impl<'a> Tracker<'a> {
 }
 
 fn open_count(file: &FollowedFile) -> (usize, usize) {
-    file.content.as_ref().map_or((0, 0), |content| (1, usize::from(content.is_compressed)))
+    file.content.as_ref().map_or((0, 0), |content| (1, usize::from(content.has_decoder())))
 }
 
 /// Says why a file cannot be read. It is tried again.
 fn report(path: &Path, error: &io::Error, outbox: &mut Outbox) {
     // Logs are renamed at any time.
     if error.kind() != io::ErrorKind::NotFound {
-        outbox.say(format!("{}: {error}", path.display()));
+        outbox.say_unreadable(format!("{}: {error}", path.display()));
+    }
+}
+
+/// Says why an unknown file cannot be read. One that only lies beside a log is no missing input.
+fn report_candidate(candidate: &Candidate, error: &io::Error, outbox: &mut Outbox) {
+    if candidate.reason != Reason::BesideLog {
+        report(&candidate.path, error, outbox);
+    } else if error.kind() != io::ErrorKind::NotFound {
+        outbox.say(format!("{}: {error}", candidate.path.display()));
     }
 }
 

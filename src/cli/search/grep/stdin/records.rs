@@ -207,7 +207,7 @@ impl RecordReader {
         };
         for (line, reason) in &preview.rejected {
             let line = first_line + (*line as u64).saturating_sub(1 + head_lines);
-            note(&format!("stdin:{line}: {reason}"));
+            crate::cli::send::note_lost(&format!("stdin:{line}: {reason}"));
         }
         let texts = texts_of(&preview.lines);
         let texts = RecordsView::new(texts.signal, &texts.records);
