@@ -65,7 +65,7 @@ jobs:
           apt-get install --yes --no-install-recommends chromium lintian man-db python3-venv systemd
       - run: make dist DIST=dist
       - run: NO_SKIPS=1 sh tests/packages/run.sh dist -m "not public_data"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-linux-${{ matrix.architecture }}
           path: dist
@@ -101,7 +101,7 @@ jobs:
           echo "RUSTUP_TOOLCHAIN=$version" >>"$GITHUB_ENV"
       - run: make dist DIST=dist
       - run: NO_SKIPS=1 sh tests/packages/run.sh dist -m "not public_data"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages-macos-${{ matrix.architecture }}
           path: dist
@@ -125,7 +125,7 @@ jobs:
       - run: docker build --file deploy/Dockerfile --build-arg "COMMIT=$GITHUB_SHA" --tag "$IMAGE" .
       - run: sh tests/packages/image.sh "$IMAGE"
       - run: docker save --output image.tar "$IMAGE"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.architecture }}
           path: image.tar
@@ -137,7 +137,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: packages-*
       - name: Join the checksums
@@ -161,10 +161,10 @@ jobs:
     if: vars.IMAGE_REGISTRY != '' && vars.IMAGE_NAME != ''
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: image-*
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with:
           registry: ${{ vars.IMAGE_REGISTRY }}
           username: ${{ vars.IMAGE_USER }}
