@@ -109,7 +109,11 @@ pub fn searched_shard(bytes: &Bytes, conditions: &[Predicate]) -> Result<usize, 
         }
         let reader = ShardReader::of_bytes(&meta, bytes.clone())?;
         let all = reader.all();
-        reader.records(&all.and(&RowRanges::of_rows(vec![0, 2, 300, 4_000])), &mut |_, _| {})?;
+        reader.records(
+            &all.and(&RowRanges::of_rows(vec![0, 2, 300, 4_000])),
+            true,
+            &mut |_, _| {},
+        )?;
         drop(reader.packed_fields().map(|fields| fields.unpack()));
         let mut decided = 0;
         for condition in conditions {

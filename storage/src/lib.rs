@@ -45,14 +45,14 @@ pub use metadata::{
     MetadataError, MetadataStore,
 };
 pub use model::field_stats::FieldCounts;
-pub use model::record_place::RecordPlace;
+pub use model::record_place::{PlacedRecords, RecordPlace};
 pub use read::snapshot::{
     ColumnScan, ComparedField, ComparedPlace, Coverage, CoveredTime, Derivation, DerivedRow,
     DerivedRowVisitor, DistinctValues, ExcludedRecords, FieldComparison, FieldProfile,
     FoundRecords, FoundTemplates, Group, GroupsOfRows, HeaderProjection, Histogram,
-    HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, Measure, PageMemory, PartialResult,
-    PlacedRowVisitor, ReadError, ReadFields, ReadLog, RecordSets, RecordsSince, ReusableResult,
-    ReusableResults, Rollup, RollupContent, ScanBySegment, ScanProgress, Search,
+    HistogramCounts, IdScan, IntegerStats, MatchesByPredicate, Measure, PageCharge, PageMemory,
+    PartialResult, PlacedRowVisitor, ReadError, ReadFields, ReadLog, RecordSets, RecordsSince,
+    ReusableResult, ReusableResults, Rollup, RollupContent, ScanBySegment, ScanProgress, Search,
     SelectedAndBaseline, SkipReason, Snapshot, SnapshotPart, SnapshotVersion, StoredSize,
     Summarizer, TemplateScan, TimeBuckets, UnreadPart, UnreadParts, ValueCounts,
 };

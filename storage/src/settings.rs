@@ -53,7 +53,7 @@ pub struct StoreSettings {
     #[serde(alias = "shape_cache_bytes_max")]
     pub template_cache_bytes_max: usize,
     /// The maximum size in bytes of the records in one page of a response; a cursor leads to the
-    /// next.
+    /// next. A larger record has a page of its own.
     pub page_bytes_max: usize,
     /// Memory in bytes for the encoded columns of one merge. While they are decoded, merged and
     /// sorted they need a few times as much.

@@ -55,9 +55,10 @@ pub use letter_variants::{has_letter_variants, with_usual_letters};
 pub use number_column::{NumberColumn, Numbers};
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
+    attributes_bytes,
 };
 pub use record_batches::record_batches;
-pub use record_place::RecordPlace;
+pub use record_place::{PlacedRecords, RecordPlace};
 pub use scalar::{Number, Scalar, ScalarBuilder, Unit, text_lengths, text_scalars};
 pub use schema::{Signal, Tenant, TenantError, logs_schema, spans_schema};
 pub use set_field::column_of_set_field;

@@ -31,7 +31,8 @@ pub enum Record {
     Span(Box<Span>),
 }
 
-fn attributes_bytes(attributes: &Attributes) -> usize {
+/// The approximate memory of some attributes.
+pub fn attributes_bytes(attributes: &Attributes) -> usize {
     attributes
         .iter()
         .map(|(key, value)| size_of::<(String, Value)>() + key.len() + value.size_bytes())
@@ -220,26 +221,23 @@ impl StatusCode {
 impl Record {
     /// The approximate memory that it uses, without parts that it shares with others.
     pub fn size_bytes(&self) -> usize {
-        let common = self.common();
-        let texts: usize = common.request_ids.iter().map(|id| size_of::<String>() + id.len()).sum();
-        let own = match self {
+        match self {
             Record::Log(log) => {
                 let line = log.app_line.as_ref().map_or(0, String::len);
                 let place = log.message_place.as_ref().map_or(0, String::len);
-                size_of::<Log>() + log.body.as_ref().map_or(0, Value::size_bytes) + line + place
+                let names = [&log.severity_text, &log.event_name].into_iter().flatten();
+                let body = log.body.as_ref().map_or(0, Value::size_bytes);
+                let texts = body + line + place + names.map(String::len).sum::<usize>();
+                size_of::<Log>() + texts + log.common.size_bytes()
             }
-            Record::Span(span) => {
-                let events = span.events.iter().map(|event| {
-                    size_of::<SpanEvent>() + event.name.len() + attributes_bytes(&event.attributes)
-                });
-                let links = span
-                    .links
-                    .iter()
-                    .map(|link| size_of::<Link>() + attributes_bytes(&link.attributes));
-                size_of::<Span>() + span.name.len() + events.sum::<usize>() + links.sum::<usize>()
-            }
-        };
-        own + texts + attributes_bytes(&common.attributes)
+            Record::Span(span) => span.size_bytes(),
+        }
+    }
+
+    /// What it counts for on a page. A response repeats the resource and the scope in each record.
+    pub fn page_bytes(&self) -> usize {
+        let shared = self.common().resource.iter().chain(self.common().scope.iter());
+        self.size_bytes() + shared.map(|(key, it)| key.len() + it.size_bytes()).sum::<usize>()
     }
 
     /// The fields logs and spans share.
@@ -259,7 +257,27 @@ impl Record {
     }
 }
 
+impl CommonFields {
+    fn size_bytes(&self) -> usize {
+        let ids: usize = self.request_ids.iter().map(|id| size_of::<String>() + id.len()).sum();
+        ids + self.service.len() + attributes_bytes(&self.attributes)
+    }
+}
+
 impl Span {
+    /// The approximate memory that it uses, without parts that it shares with others.
+    pub fn size_bytes(&self) -> usize {
+        let events = self.events.iter().map(|event| {
+            size_of::<SpanEvent>() + event.name.len() + attributes_bytes(&event.attributes)
+        });
+        let links =
+            self.links.iter().map(|it| size_of::<Link>() + attributes_bytes(&it.attributes));
+        let texts =
+            [&self.status_message, &self.trace_state].into_iter().flatten().map(String::len);
+        let parts: usize = events.chain(links).chain(texts).sum();
+        size_of::<Span>() + self.name.len() + parts + self.common.size_bytes()
+    }
+
     /// When the span ended.
     pub fn end(&self) -> UnixNanos {
         self.common.time.saturating_add_signed(self.duration_ns)

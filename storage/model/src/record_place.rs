@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::{Coverage, Record};
+
 /// The location of a record, valid as long as its snapshot. Queries hold millions, so it is small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RecordPlace {
@@ -47,4 +49,15 @@ pub enum RecordSource {
     Memory(usize),
     /// The numbers of the shard and of its segment.
     Shard(usize, u8),
+}
+
+/// The records at the first of some places: as many as fit on a page, and at least one.
+#[derive(Clone, Debug, Default)]
+pub struct PlacedRecords {
+    /// In the order of their places. Those of an unreadable shard are missing.
+    pub records: Vec<Record>,
+    /// The number of the places that were read.
+    pub places: usize,
+    /// What could not be read.
+    pub coverage: Coverage,
 }

@@ -55,7 +55,7 @@ pub(crate) use meta::{CacheKey, ShardMeta};
 pub(crate) use outliers::OutlierRows;
 pub(crate) use packing::PackedFields;
 pub(crate) use parquet_metadata::Page;
-pub(crate) use read::{Projection, ReadRows, ShardReader};
+pub(crate) use read::{Projection, ReadRows, RowPiece, ShardReader};
 pub(crate) use read_cache::ReadCache;
 pub(crate) use row_ranges::RowRanges;
 pub(crate) use store_failure::{ReadFault, classify_read};

@@ -225,6 +225,9 @@ thread_local! {
     static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
+/// A thread keeps no larger buffer, so a page of large records does not stay in its memory.
+const KEPT_BUFFER_BYTES_MAX: usize = 8 << 20;
+
 /// A page whose values are consumed before the next one is read.
 pub(super) struct TransientPage {
     /// Its header, and its values if they were cached or are not compressed.
@@ -274,7 +277,8 @@ impl TransientPage {
 
 impl Drop for TransientPage {
     fn drop(&mut self) {
-        if let Some(buffer) = self.buffer.take() {
+        if let Some(buffer) = self.buffer.take().filter(|it| it.capacity() <= KEPT_BUFFER_BYTES_MAX)
+        {
             BUFFER.set(buffer);
         }
     }

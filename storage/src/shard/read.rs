@@ -1,5 +1,6 @@
 //! Reads a shard: the index selects candidate rows, then only the pages with them are read.
 
+mod pieces;
 mod projection;
 mod rows;
 
@@ -39,6 +40,7 @@ use crate::model::{
     is_plain_text,
 };
 use crate::predicate::{Predicate, RequiredColumns, TextTest, for_each_text};
+pub(crate) use pieces::RowPiece;
 pub(crate) use projection::Projection;
 use projection::WantedFields;
 use rows::RowRead;
@@ -53,8 +55,8 @@ const PICKED_OF: u64 = 8;
 /// If the rows are at most one in this many of their pages, filters do not scan the dictionary
 /// codes of whole pages.
 const CODED_OF: u64 = 64;
-/// If a query requests more records of a shard, none are cached.
-const KEPT_RECORDS_MAX: u64 = 256;
+/// A larger record is not cached, because it would evict many others.
+const KEPT_RECORD_BYTES_MAX: usize = 256 << 10;
 /// Pages with more rows than this are not cached, because they would evict pages that are read
 /// repeatedly.
 const KEPT_ROWS_MAX: u64 = 32_768;
@@ -70,6 +72,8 @@ pub(crate) struct ShardReader {
     parquet: ArrowReaderMetadata,
     index: Index,
     pages: Vec<Page>,
+    /// The size of each page after decoding, computed at the first use.
+    page_bytes: OnceLock<Vec<usize>>,
     /// The row boundaries between which the shard can be read separately.
     cuts: Vec<u32>,
     /// For each field of the schema: its column for point reads, if it supports them.
@@ -169,6 +173,7 @@ impl ShardReader {
             parquet,
             index,
             pages,
+            page_bytes: OnceLock::new(),
             cuts,
             picked,
             map,
@@ -441,15 +446,15 @@ impl ShardReader {
         self.read_pages(rows, wanted, false, visit)
     }
 
-    /// Passes the records of some rows to the visitor, with their numbers, cached ones first. For
-    /// few rows the records are cached instead of the pages, because a refined or repeated query
+    /// Passes the records of some rows to the visitor, with their numbers, cached ones first. With
+    /// `keep`, the records are cached instead of the pages, because a refined or repeated query
     /// requests the same ones.
     pub(crate) fn records(
         &self,
         rows: &RowRanges,
+        keep: bool,
         take: &mut dyn FnMut(u32, Record),
     ) -> Result<(), ShardError> {
-        let keep = rows.len() <= KEPT_RECORDS_MAX;
         let mut unknown = RowRanges::default();
         for row in rows.ranges().iter().cloned().flatten() {
             match self.file.kept_record(row).filter(|_| keep) {
@@ -461,7 +466,7 @@ impl ShardReader {
             let mut whole = view.reader();
             for (local, row) in numbers.iter().enumerate() {
                 let record = whole.record(local);
-                if keep {
+                if keep && record.size_bytes() <= KEPT_RECORD_BYTES_MAX {
                     self.file.keep_record(*row, &record);
                 }
                 take(*row, record);

@@ -135,7 +135,8 @@ impl ReadCache {
 
     fn keep(&self, parts: impl IntoIterator<Item = ((u64, CacheKey), CacheValue)>) {
         let mut kept = self.kept.lock();
-        for (place, read) in parts {
+        // A part that is larger than the cache would evict all others, and then itself.
+        for (place, read) in parts.into_iter().filter(|(_, it)| it.bytes() <= self.bytes_max) {
             kept.bytes += read.bytes();
             if let Some(before) = kept.parts.put(place, read) {
                 kept.bytes -= before.bytes();

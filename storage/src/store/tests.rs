@@ -11,7 +11,7 @@ use super::test_support::{
 use super::*;
 use crate::disk::{DiskFile, Entry};
 use crate::memtable::mem_batch::to_coalesce;
-use crate::model::Record;
+use crate::model::{Record, UnixNanos};
 use crate::predicate::{IdKind, IdTest, Predicate};
 use crate::read::snapshot::{ExcludedRecords, FoundRecords, Search};
 use crate::shard::ShardMeta;
@@ -193,13 +193,44 @@ async fn a_page_ends_at_its_size_limit_and_the_next_continues() {
         }
         let pages = pages(&store, word("long"), true, 1_000);
         for page in &pages {
-            let bytes: usize = page.records.iter().map(Record::size_bytes).sum();
-            assert!(bytes < 4 << 20, "{bytes} bytes in {} records", page.records.len());
+            let bytes: usize = page.records.iter().map(Record::page_bytes).sum();
+            assert!(bytes <= 1 << 20, "{bytes} bytes in {} records", page.records.len());
+            assert!(!page.more || bytes + 2 * long.len() > 1 << 20, "the next record would fit");
         }
         let records = pages.iter().flat_map(|page| &page.records);
         let times: Vec<u64> = records.map(|record| record.common().time.0).collect();
         assert_eq!(times, (0..250).collect::<Vec<u64>>());
         assert!(pages.len() > 1, "five megabytes are more than a page");
+    }
+}
+
+#[tokio::test]
+async fn a_large_record_among_small_ones_has_its_own_page_and_is_charged_before_it_is_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    let (short, long) = ("word".to_owned(), "word ".repeat(300_000));
+    let line = |n| format!("{n} r{} {}", n % 7, if n % 100 == 50 { &long } else { &short });
+    store.append(incoming(&Vec::from_iter((0..300).map(line)).join("\n"))).await.unwrap();
+    for flushed in [false, true] {
+        if flushed {
+            store.flush().await.unwrap();
+        }
+        for (ascending, sizes) in
+            [(true, [50, 1, 99, 1, 99, 1, 49]), (false, [49, 1, 99, 1, 99, 1, 50])]
+        {
+            let pages = pages(&store, Predicate::All, ascending, 1_000);
+            assert_eq!(Vec::from_iter(pages.iter().map(|page| page.records.len())), sizes);
+        }
+
+        let reserve = |page: crate::PageCharge| {
+            assert!(page.record_bytes < 1 << 20, "it was read without a charge");
+            page.reading_bytes < 1 << 20
+        };
+        let snapshot =
+            store.snapshot(&Tenant::default()).with_page_memory(std::sync::Arc::new(reserve));
+        let (predicate, start) = (Predicate::All, Some(UnixNanos(50)));
+        let search = Search { predicate, start, end: None, ascending: true, after: None, limit: 1 };
+        assert_eq!(snapshot.search(&search, &|| false).unwrap_err(), crate::ReadError::Cancelled);
     }
 }
 

@@ -373,6 +373,22 @@ impl<'a> RecordsView<'a> {
         string(self.columns.status_message, row)
     }
 
+    /// The length of those texts of a row that can be long. Its record has at least this size.
+    pub fn text_bytes(&self, row: usize) -> usize {
+        let ViewColumns { body, app_line, status_message, events, links, .. } = self.columns;
+        let texts = [body, app_line, status_message, events, links].into_iter();
+        let own = self.attribute_columns().iter().filter_map(|column| match column.get(row)? {
+            ColumnValue::Text(_, text) => Some(text),
+            _ => None,
+        });
+        let general = self.columns.attributes.map_or(0, |map| {
+            let ends = map.values.value_offsets();
+            ends[map.offsets[row + 1] as usize] - ends[map.offsets[row] as usize]
+        });
+        let texts = texts.filter_map(|column| string(column, row)).chain(own);
+        texts.map(str::len).sum::<usize>() + general as usize
+    }
+
     /// The span's events as typed JSON.
     #[inline]
     pub fn events_json(&self, row: usize) -> Option<&'a str> {

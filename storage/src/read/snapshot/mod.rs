@@ -17,7 +17,7 @@ mod tests;
 mod unstored;
 mod worker;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
@@ -29,11 +29,9 @@ use crate::catalog::{Target, Tombstone};
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
-use crate::model::record_place::{RecordPlace, RecordSource};
 use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::time_range::TimeRange;
-use crate::shard::{RowRanges, ShardReader};
 
 pub use crate::model::{Coverage, CoveredTime, ExcludedRecords, ReadError};
 pub use column_scan::ColumnScan;
@@ -58,16 +56,16 @@ pub use read_set::{ReusableResult, ReusableResults};
 pub use records::by_id::HeaderProjection;
 pub use records::by_sequence::{MatchesByPredicate, RecordsSince};
 pub use records::derived::{Derivation, DerivedRow, DerivedRowVisitor, ReadFields};
+pub use records::page::{PageCharge, PageMemory};
 pub use records::places::{IdScan, PlacedRowVisitor};
 use records::top_k::{PendingHit, TopK};
 pub use reuse::PartialResult;
 pub(crate) use rollups::summarize;
 pub use rollups::{Rollup, RollupContent, Summarizer};
 use scan::ScanOrder;
-use scan::batch::{Batch, Selection};
+use scan::batch::Batch;
 use scan::hidden::{HiddenRows, PREVIEW_NUMBER};
 pub use scan_by_segment::{ScanBySegment, UnreadPart, UnreadParts};
-use shared::batch_read::BatchRead;
 pub use shared::parts::SnapshotPart;
 pub(crate) use shared::parts::first_in_rank;
 pub(crate) use shared::peers::ScanPeers;
@@ -116,9 +114,6 @@ pub struct FoundRecords {
     pub coverage: Coverage,
 }
 
-/// Reserves memory for a page whose records have so many bytes. Returns false if there is none.
-pub type PageMemory = dyn Fn(usize) -> bool + Send + Sync;
-
 /// A consistent view of one tenant's records. Methods block, so call them on a thread that may.
 /// They call `cancelled` between steps.
 #[derive(Clone)]
@@ -155,6 +150,7 @@ pub struct Snapshot {
     /// When scans stop with a partial result.
     deadline: Option<Instant>,
     progress: Option<Arc<ScanProgress>>,
+    page_bytes_max: usize,
     page_memory: Option<Arc<PageMemory>>,
     /// In a cluster: the other query nodes.
     peers: Option<Arc<dyn ScanPeers>>,
@@ -195,11 +191,6 @@ impl SnapshotVersion {
     }
 }
 
-/// The number of records that are read first, while their size is unknown, and the most that are
-/// read at once.
-const FIRST_RECORDS: usize = 128;
-const RECORDS_AT_ONCE: usize = 16_384;
-
 /// The columns that determine the position in the order.
 const PLACE_COLUMNS: [&str; 4] =
     [column::RECORD_ID, column::TIMESTAMP, column::START, column::ORIGINAL_TIME];
@@ -226,6 +217,7 @@ impl Snapshot {
             batches,
             shards,
             next_record: state.next_record,
+            page_bytes_max: cache.page_bytes_max,
             cache,
             id_index,
             hidden: HiddenRows { tombstones: state.tombstones_of(tenant), filter: None },
@@ -256,12 +248,6 @@ impl Snapshot {
         self.hidden.filter = filter;
         self.new_records = Arc::default();
         self
-    }
-
-    /// The same records. A search ends as cancelled if it gets no memory for its page.
-    #[must_use]
-    pub fn with_page_memory(self, reserve: Arc<PageMemory>) -> Snapshot {
-        Snapshot { page_memory: Some(reserve), ..self }
     }
 
     /// The records that these targets would leave.
@@ -323,8 +309,8 @@ impl Snapshot {
         }
     }
 
-    /// Matching records in order, up to the limit. Shards that cannot improve the result are not
-    /// read.
+    /// Matching records in order, up to the limit and the size of a page. Shards that cannot
+    /// improve the result are not read.
     pub fn search(
         &self,
         search: &Search,
@@ -362,47 +348,6 @@ impl Snapshot {
         self.scan_sources(&scan, &self.sources_of(&scan), cancelled, target, &mut coverage)?;
         let (hits, more) = nearest.finish();
         Ok((hits, more, coverage))
-    }
-
-    /// The records of the first hits, up to `page_bytes_max`, and the number of these hits.
-    fn fetch_page(
-        &self,
-        hits: &[PendingHit],
-        coverage: &mut Coverage,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Result<(Vec<Record>, usize), ReadError> {
-        let bytes_max = self.cache.page_bytes_max;
-        let (mut records, mut bytes, mut fetched, mut at_once) = (Vec::new(), 0, 0, FIRST_RECORDS);
-        while fetched < hits.len() && bytes < bytes_max {
-            if cancelled() {
-                return Err(ReadError::Cancelled);
-            }
-            let next = &hits[fetched..hits.len().min(fetched + at_once)];
-            let more = self.fetch(next, coverage)?;
-            bytes += more.iter().map(Record::size_bytes).sum::<usize>();
-            records.extend(more);
-            fetched += next.len();
-            let expected = (bytes / fetched * hits.len()).min(bytes_max).max(bytes);
-            if self.page_memory.as_ref().is_some_and(|reserve| !reserve(expected)) {
-                return Err(ReadError::Cancelled);
-            }
-            // The number of records that would fill half of the remaining space, assuming the
-            // average size so far.
-            at_once = (bytes_max.saturating_sub(bytes) / (bytes / fetched).max(1) / 2)
-                .clamp(1, RECORDS_AT_ONCE);
-        }
-        Ok((records, fetched))
-    }
-
-    /// The complete records at some locations of this snapshot, in their order. Those of an
-    /// unreadable shard are missing, and the error is in the coverage.
-    pub fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
-        let mut coverage = self.coverage();
-        let hits: Vec<PendingHit> = places
-            .iter()
-            .map(|at| PendingHit { place: Default::default(), source: at.source(), row: at.row })
-            .collect();
-        Ok((self.fetch(&hits, &mut coverage)?, coverage))
     }
 
     /// Calls `visit` with every requested row, several at a time, unordered; each record once. The
@@ -500,58 +445,5 @@ impl Snapshot {
     /// from [`Snapshot::next_record_id`] on.
     pub fn is_outdated(&self) -> bool {
         self.is_outdated
-    }
-
-    /// The records of these hits, in their order. Those of an unreadable shard are missing, and the
-    /// error is in the coverage.
-    fn fetch(
-        &self,
-        hits: &[PendingHit],
-        coverage: &mut Coverage,
-    ) -> Result<Vec<Record>, ReadError> {
-        let mut records: Vec<Option<Record>> = vec![None; hits.len()];
-        let mut by_source: BTreeMap<RecordSource, Vec<(u32, usize)>> = BTreeMap::new();
-        for (at, hit) in hits.iter().enumerate() {
-            by_source.entry(hit.source).or_default().push((hit.row, at));
-        }
-        let (mut segments, mut of_segments) = (Vec::new(), Vec::new());
-        let (mut rows, mut of_batches) = (BTreeMap::new(), BTreeMap::new());
-        for (source, mut wanted) in by_source {
-            match source {
-                RecordSource::Memory(number) => {
-                    let (own, places): (_, Vec<usize>) = wanted.into_iter().unzip();
-                    rows.insert(number, own);
-                    of_batches.insert(number, places);
-                }
-                RecordSource::Shard(shard, segment) => {
-                    wanted.sort_unstable();
-                    if let Some(segment) = self.segment_at((shard, segment), coverage)? {
-                        segments.push(segment);
-                        of_segments.push(wanted);
-                    }
-                }
-            }
-        }
-        let batches = rows.keys().copied().collect();
-        let read = BatchRead { batches, selection: Selection::At(rows), columns: None };
-        self.read_batches(&read, &|| false, coverage, &mut |number, view, rows, _| {
-            let mut reader = view.reader();
-            for (row, at) in rows.iter().zip(&of_batches[&number]) {
-                records[*at] = Some(reader.record(*row as usize));
-            }
-        })?;
-        let read = |job: usize, reader: &ShardReader| {
-            let (wanted, mut found) = (&of_segments[job], Vec::new());
-            let rows = RowRanges::of_rows(wanted.iter().map(|(row, _)| *row).collect());
-            reader.records(&rows, &mut |row, record| {
-                found.push((wanted[wanted.partition_point(|(other, _)| *other < row)].1, record));
-            })?;
-            Ok(found)
-        };
-        self.read_segments(&segments, &|| false, coverage, &read, &mut |_, found| {
-            found.into_iter().for_each(|(at, record)| records[at] = Some(record));
-            Ok(())
-        })?;
-        Ok(records.into_iter().flatten().collect())
     }
 }

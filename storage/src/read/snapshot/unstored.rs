@@ -43,6 +43,7 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         is_on_one_thread: false,
         deadline: None,
         progress: None,
+        page_bytes_max: StoreSettings::default().page_bytes_max,
         page_memory: None,
         peers: None,
         is_part: false,

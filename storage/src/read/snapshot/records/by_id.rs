@@ -1,8 +1,12 @@
 //! Reads the records that have one of some ids.
 
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::page::CHARGE_STEP_BYTES;
 use crate::id_index::keys_of;
 use crate::model::record_place::{RecordPlace, RecordSource};
-use crate::model::{ExcludedRecords, IdTerm, Record, RecordId, Signal, column};
+use crate::model::{ExcludedRecords, IdTerm, Record, RecordId, RecordsView, Signal, column};
 use crate::predicate::RequiredColumns;
 use crate::read::snapshot::scan::batch::Selection;
 use crate::read::snapshot::scan::segments::Segment;
@@ -21,8 +25,8 @@ pub struct HeaderProjection<'a> {
     pub log_attributes: &'a [&'a str],
     /// The attribute keys that the headers of spans include.
     pub span_attributes: &'a [&'a str],
-    /// Up to this many records are read completely. Of further ones only the headers are read:
-    /// times, ids, names, statuses.
+    /// Up to this many records are read completely, if they fill at most half a page. Of further
+    /// ones only the headers are read: times, ids, names, statuses.
     pub whole_max: usize,
 }
 
@@ -35,12 +39,58 @@ impl<'a> HeaderProjection<'a> {
     }
 }
 
+/// The bytes that are left for the complete records of a search by id.
+struct WholeRoom(AtomicUsize);
+
+impl WholeRoom {
+    fn new(bytes: usize) -> WholeRoom {
+        WholeRoom(AtomicUsize::new(bytes))
+    }
+
+    fn left(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Passes on the records of some rows of a view with all columns: complete while they fit, and
+    /// else as headers with these attributes.
+    fn pass(
+        &self,
+        view: &RecordsView<'_>,
+        rows: impl Iterator<Item = (usize, RecordPlace)>,
+        attributes: &[&str],
+        take: &mut RecordVisitor<'_>,
+    ) {
+        let (mut whole, mut headers) = (view.reader(), None);
+        for (row, place) in rows {
+            let record = (view.text_bytes(row) < self.left()).then(|| whole.record(row));
+            match record.filter(|record| self.take(record.page_bytes())) {
+                Some(record) => take(record, None),
+                None => {
+                    let headers = headers.get_or_insert_with(|| view.outline_reader(attributes));
+                    take(headers.record(row), Some(place));
+                }
+            }
+        }
+    }
+
+    /// Whether a record of this size fits. After one that does not, no other is tried.
+    fn take(&self, bytes: usize) -> bool {
+        let rest = |left: usize| left.saturating_sub(bytes);
+        self.0.update(Ordering::Relaxed, Ordering::Relaxed, rest) >= bytes
+    }
+}
+
+/// Receives a record, and its location if it is a header.
+type RecordVisitor<'a> = dyn FnMut(Record, Option<RecordPlace>) + 'a;
+
 /// The rows that a search by id reads of one segment.
 struct WantedRows<'a> {
     source: RecordSource,
     rows: RowRanges,
-    /// The attributes of the headers; none if the records are read completely.
-    header: Option<&'a [&'a str]>,
+    /// The attributes of the headers.
+    attributes: &'a [&'a str],
+    /// None if only headers are read.
+    room: Option<&'a WholeRoom>,
 }
 
 impl WantedRows<'_> {
@@ -52,18 +102,38 @@ impl WantedRows<'_> {
         &self,
         reader: &ShardReader,
         cancelled: &dyn Fn() -> bool,
-        take: &mut dyn FnMut(Record, Option<RecordPlace>),
+        take: &mut RecordVisitor<'_>,
     ) -> Result<(), ShardError> {
-        let columns = self.header.map(RequiredColumns::of_outline);
-        let wanted = columns.as_ref().map_or(Projection::Records, Projection::Columns);
-        reader.read(&self.rows, wanted, &mut |view, numbers| {
-            let mut records =
-                self.header.map_or_else(|| view.reader(), |keys| view.outline_reader(keys));
+        let Some(room) = self.room else {
+            return self.read_headers(reader, &self.rows, cancelled, take);
+        };
+        for piece in reader.pieces(&self.rows) {
+            // Decoding a large page takes several times its size, and that is not charged here.
+            if room.left() == 0 || (piece.is_large() && piece.page_bytes > room.left() / 4) {
+                self.read_headers(reader, &piece.rows, cancelled, take)?;
+                continue;
+            }
+            reader.read(&piece.rows, Projection::Records, &mut |view, numbers| {
+                let places = numbers.iter().map(|row| RecordPlace::of(self.source, *row));
+                room.pass(view, places.enumerate(), self.attributes, take);
+                Ok(!cancelled())
+            })?;
+        }
+        Ok(())
+    }
+
+    fn read_headers(
+        &self,
+        reader: &ShardReader,
+        rows: &RowRanges,
+        cancelled: &dyn Fn() -> bool,
+        take: &mut RecordVisitor<'_>,
+    ) -> Result<(), ShardError> {
+        let columns = RequiredColumns::of_outline(self.attributes);
+        reader.read(rows, Projection::Columns(&columns), &mut |view, numbers| {
+            let mut headers = view.outline_reader(self.attributes);
             for (local, row) in numbers.iter().enumerate() {
-                take(
-                    records.record(local),
-                    self.header.map(|_| RecordPlace::of(self.source, *row)),
-                );
+                take(headers.record(local), Some(RecordPlace::of(self.source, *row)));
             }
             Ok(!cancelled())
         })
@@ -81,8 +151,9 @@ impl Snapshot {
         let mut records = Vec::new();
         let outline =
             HeaderProjection { log_attributes: &[], span_attributes: &[], whole_max: usize::MAX };
+        let unpaged = Snapshot { page_bytes_max: usize::MAX, ..self.clone() };
         let coverage =
-            self.outline_by_ids(terms, known, outline, cancelled, &mut |record, _| {
+            unpaged.outline_by_ids(terms, known, outline, cancelled, &mut |record, _| {
                 records.push(record);
             })?;
         records.sort_by_key(|record| (record.common().time, record.common().record_id));
@@ -90,7 +161,7 @@ impl Snapshot {
     }
 
     /// Passes every record that has one of the ids and is not among `known` to `take`, unordered.
-    /// If there are many, some have only their header, with the location for
+    /// If they are many or large, some have only their header, with the location for
     /// [`Snapshot::records_at`].
     pub fn outline_by_ids(
         &self,
@@ -101,29 +172,36 @@ impl Snapshot {
         take: &mut dyn FnMut(Record, Option<RecordPlace>),
     ) -> Result<Coverage, ReadError> {
         self.note_ids(terms);
+        let (mut whole_bytes, mut charged_bytes) = (0, 0);
+        let is_refused = Cell::new(false);
+        let cancelled = &|| is_refused.get() || cancelled();
+        let take = &mut |record: Record, place: Option<RecordPlace>| {
+            whole_bytes += if place.is_none() { record.page_bytes() } else { 0 };
+            if whole_bytes > charged_bytes + CHARGE_STEP_BYTES {
+                charged_bytes = whole_bytes;
+                is_refused.update(|was| was || self.hold_records(whole_bytes).is_err());
+            }
+            take(record, place);
+        };
+
         let mut coverage = self.coverage_of_parts();
+        let (room, no_room) = (WholeRoom::new(self.page_bytes_max / 2), WholeRoom::new(0));
         let mut left = outline.whole_max as u64;
         let read = self.batch_read_of(terms, None);
         self.read_batches(&read, cancelled, &mut coverage, &mut |number, view, rows, numbers| {
             let mut rows = rows.to_vec();
             rows.retain(|row| !known.has(view.record_id(*row as usize)));
-            let whole = left >= rows.len() as u64;
+            let room = if left >= rows.len() as u64 { &room } else { &no_room };
             left = left.saturating_sub(rows.len() as u64);
-            let mut reader = match whole {
-                true => view.reader(),
-                false => view.outline_reader(outline.attributes(view.signal)),
-            };
-            for row in rows {
-                let place = RecordPlace::in_memory(number, numbers.of(row));
-                take(reader.record(row as usize), (!whole).then_some(place));
-            }
+            let placed = |row: u32| (row as usize, RecordPlace::in_memory(number, numbers.of(row)));
+            room.pass(view, rows.into_iter().map(placed), outline.attributes(view.signal), take);
         })?;
         let (segments, rows) = self.stored_rows_with(terms, known, cancelled, &mut coverage)?;
         let wanted = segments.iter().zip(rows).map(|(segment, rows)| {
-            let is_whole = left >= rows.len();
+            let room = (left >= rows.len()).then_some(&room);
             left = left.saturating_sub(rows.len());
-            let header = (!is_whole).then(|| outline.attributes(segment.meta.signal));
-            WantedRows { source: segment.source, rows, header }
+            let attributes = outline.attributes(segment.meta.signal);
+            WantedRows { source: segment.source, rows, attributes, room }
         });
         let wanted: Vec<WantedRows<'_>> = wanted.collect();
         let read = |job: usize, reader: &ShardReader| {
@@ -142,7 +220,7 @@ impl Snapshot {
                 }),
             }
         })?;
-        Ok(coverage)
+        if is_refused.get() { Err(ReadError::Cancelled) } else { Ok(coverage) }
     }
 
     /// The number of records that have one of the ids and were accepted before `until`.

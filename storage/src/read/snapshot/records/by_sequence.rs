@@ -43,8 +43,8 @@ pub struct MatchesByPredicate {
 }
 
 impl Snapshot {
-    /// Matching records that were accepted from `from` on, in order of acceptance, at most `limit`.
-    /// Flushed records are read from their shards.
+    /// Matching records that were accepted from `from` on, in order of acceptance: at most `limit`,
+    /// and a page. Flushed records are read from their shards.
     pub fn accepted_from(
         &self,
         from: RecordId,
@@ -57,13 +57,9 @@ impl Snapshot {
         self.match_shards(from, predicate, &mut hits, &mut coverage)?;
         hits.retain(|hit| hit.place.1 < until);
         hits.sort_unstable_by_key(|hit| hit.place.1);
-        let cut = hits.len() > limit;
-        hits.truncate(limit);
-        let next = match hits.last() {
-            Some(last) if cut => RecordId(last.place.1.0 + 1),
-            _ => until,
-        };
-        Ok(RecordsSince { records: self.fetch(&hits, &mut coverage)?, next, coverage })
+        let first = &hits[..limit.min(hits.len())];
+        let (records, fetched) = self.fetch_page(first, &mut coverage, &|| false)?;
+        Ok(RecordsSince { records, next: next_after(&hits, fetched, until), coverage })
     }
 
     /// A snapshot with at least the records from `from` on, and the id up to which it has all.
@@ -85,8 +81,8 @@ impl Snapshot {
         firsts.fold(self.accepted_until(from), Ord::min).max(from)
     }
 
-    /// Records accepted from `from` on and before `until` that match one of several predicates. A
-    /// row is converted to a record only once.
+    /// Records accepted from `from` on and before `until` that match one of several predicates, up
+    /// to the size of a page. A row is converted to a record only once.
     pub fn accepted_between(
         &self,
         from: RecordId,
@@ -113,14 +109,15 @@ impl Snapshot {
                 |at| each[at].iter().map(|(_, predicate)| *predicate).collect(),
             )
         };
-        let fetched = self.fetch(&wanted, &mut coverage)?.into_iter();
-        let records = fetched
+        let (records, fetched) = self.fetch_page(&wanted, &mut coverage, &|| false)?;
+        let records = records
+            .into_iter()
             .map(|record| {
                 let matched = matches(&record);
                 (record, matched)
             })
             .collect();
-        Ok(MatchesByPredicate { records, next: until, coverage })
+        Ok(MatchesByPredicate { records, next: next_after(&wanted, fetched, until), coverage })
     }
 
     /// The matching rows of batches between two record ids, each with the place of its predicate.
@@ -188,6 +185,12 @@ impl Snapshot {
         }
         Ok(())
     }
+}
+
+/// Where a read goes on that has fetched so many of all hits before `until`.
+fn next_after(hits: &[PendingHit], fetched: usize, until: RecordId) -> RecordId {
+    let last = hits[..fetched].last().filter(|_| fetched < hits.len());
+    last.map_or(until, |last| RecordId(last.place.1.0 + 1))
 }
 
 /// The first row of a batch in memory with at least this record id.

@@ -7,6 +7,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use super::page::CHARGE_STEP_BYTES;
 use crate::memtable::MemBatch;
 use crate::model::{
     Record, RecordId, RecordsView, UnixNanos, Value, attribute_column, column_of_set_field,
@@ -97,13 +98,23 @@ impl Snapshot {
         let unfetched: HashSet<RecordId> = hits[fetched..].iter().map(|hit| hit.place.1).collect();
         let stored: HashMap<RecordId, Record> =
             stored.into_iter().map(|record| (record.common().record_id, record)).collect();
-        let (mut records, mut bytes, mut taken) = (Vec::new(), 0, 0);
+
+        // Steps add fields, and `expand` repeats a record.
+        let (mut records, mut taken) = (Vec::new(), 0);
+        let (mut bytes, mut charged_bytes) = (0, CHARGE_STEP_BYTES);
         for row in rows {
-            if bytes >= self.cache.page_bytes_max || unfetched.contains(&row.record_id) {
+            if unfetched.contains(&row.record_id) {
                 break;
             }
             let record = stored.get(&row.record_id).map(|record| row.applied_to(record.clone()));
-            bytes += record.as_ref().map_or(0, Record::size_bytes);
+            bytes += record.as_ref().map_or(0, Record::page_bytes);
+            if bytes > self.page_bytes_max && !records.is_empty() {
+                break;
+            }
+            if bytes > charged_bytes {
+                charged_bytes = bytes + CHARGE_STEP_BYTES;
+                self.hold_records(bytes)?;
+            }
             records.extend(record);
             taken += 1;
         }

@@ -3,6 +3,7 @@
 pub(crate) mod by_id;
 pub(crate) mod by_sequence;
 pub(crate) mod derived;
+pub(crate) mod page;
 pub(crate) mod places;
 mod table;
 mod time_bounds;

@@ -22,6 +22,8 @@ use crate::scan_threads::{self, ALONE_MAX};
 /// A predicate may select all rows, so one request is for batches of at most this size.
 const REQUEST_BYTES_MAX: usize = 8 << 20;
 const REQUESTS_AT_ONCE: usize = 16;
+/// Few rows may be large, too. So a holder ends its response at this size, and is asked again.
+const RESPONSE_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 8 << 20 };
 
 /// Rows to read of some batches.
 pub(crate) struct BatchRead<'a> {
@@ -74,28 +76,34 @@ impl Snapshot {
         visit: &mut BatchVisitor<'_>,
     ) -> Result<(), ReadError> {
         let (own, requests) = self.by_holder(read);
-        let mut calls = requests.into_iter().map(|(node, batches)| {
+        let call = |(node, batches): HeldBatches| {
             let request = RowRequest {
                 selection: read.selection.of(&batches),
                 batches: Cow::Borrowed(&batches),
                 columns: read.columns.map(column_names),
                 hidden: self.hidden.clone(),
+                bytes_max: Some(RESPONSE_BYTES_MAX),
             };
             let request = serde_json::to_vec(&request).expect("its maps have simple keys");
             let peers = self.peers.as_ref().expect("it has named the holder");
-            (peers.call(&node, RowRequest::NAME, request), batches)
-        });
-        let mut running: VecDeque<_> = calls.by_ref().take(REQUESTS_AT_ONCE).collect();
+            (peers.call(&node, RowRequest::NAME, request), node, batches)
+        };
+        let mut waiting = VecDeque::from(requests);
+        let first = waiting.drain(..waiting.len().min(REQUESTS_AT_ONCE));
+        let mut running: VecDeque<_> = first.map(call).collect();
         self.read_here(&own, read, cancelled, coverage, visit)?;
-        while let Some((call, batches)) = running.pop_front() {
-            let response = response_of(&call, cancelled);
-            running.extend(calls.next());
+        while let Some((pending, node, mut batches)) = running.pop_front() {
+            let response = row_transfer::decode(&response_of(&pending, cancelled));
+            let answered = response.as_ref().and_then(|response| response.answered);
+            if let Some(count) = answered.filter(|count| *count < batches.len()) {
+                waiting.push_front((node, batches.split_off(count)));
+            }
+            running.extend(waiting.pop_front().map(call));
             let mut unread: Vec<usize> = batches.iter().map(|(number, _)| *number).collect();
-            let found =
-                row_transfer::decode(&response).map_or_else(Vec::new, |(found, versions)| {
-                    unread.retain(|number| self.batches[*number].is_in(&versions));
-                    found
-                });
+            let found = response.map_or_else(Vec::new, |response| {
+                unread.retain(|number| self.batches[*number].is_in(&response.unread_objects));
+                response.found
+            });
             self.read_here(&unread, read, cancelled, coverage, visit)?;
             for SelectedRows { batch, numbers, records } in found {
                 let view = RecordsView::new(self.batches[batch].signal(), &records);

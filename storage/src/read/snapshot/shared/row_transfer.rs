@@ -8,6 +8,9 @@
 //!    4    its number
 //!    4    the length of the stream
 //!         an Arrow IPC stream: the columns, and last the numbers of the rows
+//!       if the response is full:
+//!    4    all bits but the lowest set
+//!    4    the number of the batches that it answers; the caller asks again for the others
 //!    4  all bits set
 //!       JSON: the versions of the log objects that the holder cannot read
 //! ```
@@ -28,10 +31,11 @@ use serde::{Deserialize, Serialize};
 use crate::memtable::{LogBatch, MemBatch};
 use crate::read::snapshot::scan::batch::Selection;
 use crate::read::snapshot::scan::hidden::HiddenRows;
-use crate::read::snapshot::{Coverage, Snapshot, SnapshotPart};
+use crate::read::snapshot::{Coverage, ReadError, Snapshot, SnapshotPart};
 
 const BEGIN: &[u8] = b"R";
 const END: u32 = u32::MAX;
+const FULL: u32 = u32::MAX - 1;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RowRequest<'a> {
@@ -42,6 +46,17 @@ pub(crate) struct RowRequest<'a> {
     pub(crate) columns: Option<Vec<String>>,
     #[serde(rename = "tombstones")]
     pub(crate) hidden: HiddenRows,
+    /// The response ends with the batch that reaches this size.
+    pub(crate) bytes_max: Option<usize>,
+}
+
+/// The answer of a holder.
+pub(crate) struct RowResponse {
+    pub(crate) found: Vec<SelectedRows>,
+    /// If it is full, the number of the batches that it answers.
+    pub(crate) answered: Option<usize>,
+    /// The versions of the log objects that the holder cannot read.
+    pub(crate) unread_objects: BTreeSet<u64>,
 }
 
 /// The selected rows of one batch.
@@ -61,12 +76,17 @@ impl RowRequest<'_> {
         node: &Snapshot,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Vec<u8>, String> {
-        let RowRequest { batches, selection, columns, hidden } = self;
+        let RowRequest { batches, selection, columns, hidden, bytes_max } = self;
         let (numbers, batches): (Vec<usize>, Vec<_>) = batches.into_owned().into_iter().unzip();
         let part = node.with_part(SnapshotPart { shards: Vec::new(), batches, hidden }, false);
         let (mut response, mut coverage) = (BEGIN.to_vec(), Coverage::default());
         let (all, mut written) = (part.batches_where(|_| true), Ok(()));
+        let mut answered = None;
         let read = part.for_each_loaded(&all, cancelled, &mut coverage, &mut |at, batch| {
+            if bytes_max.is_some_and(|bytes_max| response.len() > bytes_max) {
+                answered = Some(at as u32);
+                return Err(ReadError::Cancelled);
+            }
             let rows = selection.rows((numbers[at], batch), &part.hidden, cancelled)?;
             if !rows.is_empty() && written.is_ok() {
                 written = stream_of(batch, rows, columns.as_deref()).map(|stream| {
@@ -77,7 +97,10 @@ impl RowRequest<'_> {
             }
             Ok(())
         });
-        read.map_err(|error| error.to_string())?;
+        match answered {
+            Some(count) => response.extend([FULL, count].into_iter().flat_map(u32::to_le_bytes)),
+            None => read.map_err(|error| error.to_string())?,
+        }
         written.map_err(|error| error.to_string())?;
         response.extend(END.to_le_bytes());
         response
@@ -104,12 +127,20 @@ fn stream_of(
     writer.into_inner()
 }
 
-/// The rows in a response, and the versions of the unread objects. None unless it is complete.
-pub(crate) fn decode(response: &[u8]) -> Option<(Vec<SelectedRows>, BTreeSet<u64>)> {
+/// None unless the response is complete.
+pub(crate) fn decode(response: &[u8]) -> Option<RowResponse> {
     let (mut rest, mut found) = (response.trim_ascii_start().strip_prefix(BEGIN)?, Vec::new());
+    let mut answered = None;
     loop {
         let batch = match rest.try_get_u32_le().ok()? {
-            END => return Some((found, serde_json::from_slice(rest).ok()?)),
+            END => {
+                let unread_objects = serde_json::from_slice(rest).ok()?;
+                return Some(RowResponse { found, answered, unread_objects });
+            }
+            FULL => {
+                answered = Some(rest.try_get_u32_le().ok().filter(|count| *count > 0)? as usize);
+                continue;
+            }
             number => number as usize,
         };
         let length = rest.try_get_u32_le().ok()? as usize;

@@ -65,7 +65,7 @@ pub(super) fn assert_templates(snapshot: &Snapshot, predicate: &Predicate, in_ra
             .map(|(service, count)| (found.services[*service as usize].clone(), *count));
         let newest: Vec<_> = counts.newest.iter().map(|(_, record_id, _)| *record_id).collect();
         let places: Vec<_> = counts.newest.iter().map(|(_, _, place)| *place).collect();
-        let samples = snapshot.records_at(&places).unwrap().0;
+        let samples = snapshot.records_at(&places, &|| false).unwrap().records;
         assert_eq!(
             samples.iter().map(|record| record.common().record_id).collect::<Vec<_>>(),
             newest,
