@@ -93,6 +93,29 @@ pub struct JourneyCompleteness {
     pub shards_searched: usize,
     /// Number of shards that could not be read.
     pub shards_failed: usize,
+    /// Only if the journey is too large: its last records, which it lacks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub omitted: Option<OmittedRecords>,
+}
+
+/// The last records of a journey that is too large. A search for its ids finds them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct OmittedRecords {
+    /// Number of spans.
+    pub spans: usize,
+    /// Number of logs.
+    pub logs: usize,
+    /// Number of spans with status error, plus logs of severity error and above.
+    pub errors: usize,
+    /// Time of the first of them.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub start: UnixNanos,
+    /// End of the last of them.
+    #[serde(with = "time")]
+    #[schema(value_type = Rfc3339Time)]
+    pub end: UnixNanos,
 }
 
 impl From<&JourneyCompleteness> for Completeness {

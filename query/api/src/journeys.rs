@@ -77,6 +77,11 @@ pub struct JourneySummary {
     pub logs: usize,
     /// Number of errors.
     pub errors: usize,
+    /// Whether the journey has reached a limit, so that it may have more records and services.
+    /// Absent if it has not.
+    #[serde(rename = "partial", skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub is_partial: bool,
     /// The first error: the reason of those after it. Null when there is none.
     #[schema(required)]
     pub first_error: Option<JourneyError>,

@@ -59,7 +59,7 @@
 //!   are read, or on the order of a hash table. Pages from different nodes rely on that.
 //! - Nothing recurses, so a chain of 10,000 spans needs no deep stack.
 //! - Modules use only modules above them in this list: `collect`, `tree`, `matching`, `infer`,
-//!   `report`, `outline`.
+//!   `report`, `outline`, `page`.
 
 mod collect;
 pub mod duplicate_statements;
@@ -67,6 +67,7 @@ mod infer;
 pub mod limits;
 mod matching;
 mod outline;
+mod page;
 pub mod peer_names;
 mod report;
 #[doc(hidden)]
@@ -82,15 +83,17 @@ use std::sync::Arc;
 use needle_model::{CanonicalId, Log, RecordId, TraceId, UnixNanos};
 
 pub use collect::{
-    CollectedRecords, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef, RecordVisitor,
-    SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, URL_KEYS, access_lines, collect_beside,
-    collect_records, ids_of_record, is_weak, joins_nothing, low_half, request_range_of,
+    CollectedRecords, JourneyLimit, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef,
+    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, URL_KEYS, access_lines,
+    collect_beside, collect_records, ids_of_record, is_weak, joins_nothing, low_half,
+    request_range_of,
 };
 pub use infer::call_graph::CallGraph;
 pub use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub use infer::clock_observations::OffsetObservation;
 pub use infer::logs_alone::{ReadCallGraph, RequestKind};
-pub use outline::{JourneyOutline, JourneyReader, filled, outline, read_collected, read_copies};
+pub use outline::{JourneyOutline, JourneyReader, outline, read_collected, read_copies};
+pub use page::{PageEnd, filled};
 pub(crate) use report::explain_failure;
 pub use report::{NodeRecords, is_arriving};
 

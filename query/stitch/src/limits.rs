@@ -17,8 +17,18 @@ pub(crate) const LONG_SPAN_NS: i64 = 30 * 86_400_000_000_000;
 pub const CLOSE_ROUNDS_MAX: usize = 32;
 /// Ids that are followed for one journey.
 pub(crate) const CLOSE_IDS_MAX: usize = 10_000;
-/// Records of one journey after which no further id is followed.
+/// Records of one journey, however much memory there is.
 pub(crate) const CLOSE_RECORDS_MAX: usize = 2_000_000;
+/// The memory that a record of a journey counts for: its header, its node and its response.
+pub const RECORD_BYTES: usize = 1_536;
+/// The same for an access line, which also has many possible parents.
+pub(crate) const ACCESS_LINE_BYTES: usize = 4 * RECORD_BYTES;
+/// A header keeps so much of the text of an attribute. An exception may have a very long message.
+pub(crate) const HEADER_TEXT_BYTES_MAX: usize = 1_024;
+/// A larger span is compared with its copies by a hash, so that it need not stay in memory.
+pub(crate) const COMPARED_SPAN_BYTES_MAX: usize = 4_096;
+/// A hub is large if its records take this fraction (one sixteenth) of the memory of a journey.
+pub(crate) const LARGE_HUB_SHARE: usize = 16;
 /// An id that occurs together with more other ids than this (traces or request ids) is a hub: a
 /// session, a load test, a batch job. A retried request has a handful of traces, a fan-out by
 /// messages about a dozen.

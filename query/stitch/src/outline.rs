@@ -1,28 +1,29 @@
-//! Stitches a journey from the outlines of its records, and then reads the whole records.
+//! Stitches a journey from the outlines of its records.
 //!
 //! An outline tells where a record belongs, without what the record says.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hasher as _;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use needle_api::{CompletenessState, Journey, NodeLog};
+use needle_api::{Journey, add_new};
 use needle_model::{
-    Coverage, ExcludedRecords, IdTerm, Log, ReadError, Record, RecordId, RecordPlace, SpanId,
-    TraceId,
+    Coverage, ExcludedRecords, IdTerm, PlacedRecords, ReadError, Record, RecordId, RecordPlace,
+    Span, SpanId, TraceId,
 };
 use twox_hash::XxHash3_64;
 
-use crate::report::fold_copies;
+use crate::limits::COMPARED_SPAN_BYTES_MAX;
 use crate::{
-    CollectedRecords, LogBodies, LogHeader, NodeRecords, RecordVisitor, SpanBody, StitchOptions,
-    StitchedJourney, collect_records, explain_failure, stitch,
+    CollectedRecords, JourneyLimit, LogBodies, NodeRecords, RecordVisitor, SpanBody, StitchOptions,
+    StitchedJourney, collect_beside, stitch,
 };
 
 /// What journeys are read from.
 pub trait JourneyReader {
-    /// Gives every record that carries one of the terms and is not known; of more than `whole_max`
-    /// some as outlines.
+    /// Gives every record that carries one of the terms and is not known. At most `whole_max` of
+    /// them, and half a page, are whole. The others are outlines.
     fn by_ids(
         &self,
         terms: &[IdTerm],
@@ -30,8 +31,16 @@ pub trait JourneyReader {
         whole_max: usize,
         take: &mut RecordVisitor<'_>,
     ) -> Result<Coverage, ReadError>;
-    /// The whole records at some places.
-    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError>;
+    /// A page of the whole records at some places.
+    fn records_at(&self, places: &[RecordPlace]) -> Result<PlacedRecords, ReadError>;
+    /// The size of a page, by [`Record::page_bytes`].
+    fn page_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+    /// The memory that a journey may take.
+    fn limit(&self) -> JourneyLimit {
+        JourneyLimit::default()
+    }
 }
 
 /// A stitched journey, and what its records say as far as that is known.
@@ -71,8 +80,15 @@ pub fn read_collected(
     id: &str,
     whole_max: usize,
 ) -> Result<CollectedRecords, ReadError> {
-    let mut collected =
-        collect_records(id, |terms, known, take| read.by_ids(terms, known, whole_max, take))?;
+    let mut whole_bytes = 0;
+    let mut collected = collect_beside(id, &|_| false, &read.limit(), |terms, known, take| {
+        // The whole records of all rounds fit on one page.
+        let whole_max = if whole_bytes <= read.page_bytes_max() / 2 { whole_max } else { 0 };
+        read.by_ids(terms, known, whole_max, &mut |record, place| {
+            whole_bytes += if place.is_none() { record.page_bytes() } else { 0 };
+            take(record, place);
+        })
+    })?;
     read_copies(read, &mut collected)?;
     Ok(collected)
 }
@@ -101,12 +117,6 @@ impl JourneyOutline {
         }
         hasher.finish()
     }
-
-    /// All of it on one page, without a copy.
-    pub fn into_page(self, read: &impl JourneyReader) -> Result<Journey, ReadError> {
-        let JourneyOutline { journey, records, mut log_bodies, .. } = self;
-        filled(read, journey, records, |record_id| log_bodies.remove(&record_id))
-    }
 }
 
 /// Reads the whole of spans that share an id: whether they are copies is told by all that they say.
@@ -123,85 +133,38 @@ pub fn read_copies(
             copies.extend([first, index].into_iter().filter(|_| first != index));
         }
     }
-    let outlines = copies.iter().filter_map(|index| match collected.spans[*index].body {
-        SpanBody::OnDisk(place) => Some(place),
-        SpanBody::Loaded(_) => None,
-    });
-    let mut found = LoadedRecords::read(read, outlines)?;
+    let (mut on_disk, mut places) = (HashMap::<_, _, ahash::RandomState>::default(), Vec::new());
     for index in copies {
-        let span = &mut collected.spans[index];
-        if let Some(Record::Span(whole)) = found.records.remove(&span.record_id) {
-            span.body = SpanBody::Loaded(whole);
+        let header = &mut collected.spans[index];
+        match &header.body {
+            SpanBody::Loaded(span) => header.digest = large_digest(span),
+            SpanBody::OnDisk(place) => {
+                on_disk.insert(header.record_id, index);
+                places.push(*place);
+            }
         }
     }
-    for failure in found.coverage.failures {
-        if !collected.failures.contains(&failure) {
-            collected.failures.push(failure);
+
+    let mut unread = &places[..];
+    while !unread.is_empty() {
+        let page = read.records_at(unread)?;
+        unread = &unread[page.places..];
+        for record in page.records {
+            let Record::Span(span) = record else { continue };
+            let header = &mut collected.spans[on_disk[&span.common.record_id]];
+            header.digest = large_digest(&span);
+            if header.digest.is_none() {
+                header.body = SpanBody::Loaded(span);
+            }
         }
+        add_new(&mut collected.failures, page.coverage.failures);
     }
     Ok(())
 }
 
-/// Whole records, by their numbers.
-struct LoadedRecords {
-    records: HashMap<RecordId, Record, ahash::RandomState>,
-    coverage: Coverage,
-}
-
-impl LoadedRecords {
-    fn read(
-        read: &impl JourneyReader,
-        places: impl Iterator<Item = RecordPlace>,
-    ) -> Result<LoadedRecords, ReadError> {
-        let wanted: Vec<RecordPlace> = places.collect();
-        let (records, coverage) =
-            if wanted.is_empty() { Default::default() } else { read.records_at(&wanted)? };
-        Ok(LoadedRecords {
-            records: records
-                .into_iter()
-                .map(|record| (record.common().record_id, record))
-                .collect(),
-            coverage,
-        })
-    }
-}
-
-/// Puts the whole records of a page into its nodes.
-pub fn filled(
-    read: &impl JourneyReader,
-    mut journey: Journey,
-    records: Vec<NodeRecords>,
-    mut text: impl FnMut(RecordId) -> Option<Log>,
-) -> Result<Journey, ReadError> {
-    let logs = records.iter().flat_map(|records| &records.logs);
-    let spans = records.iter().filter_map(|records| records.span_at.map(|(_, place)| place));
-    let mut found = LoadedRecords::read(read, spans.chain(logs.filter_map(|log| log.place)))?;
-    let mut missing = 0;
-    for (node, NodeRecords { span_at, logs, .. }) in journey.nodes.iter_mut().zip(records) {
-        if let Some((record_id, _)) = span_at {
-            match found.records.remove(&record_id) {
-                Some(Record::Span(span)) => node.span = Some(span),
-                _ => missing += 1,
-            }
-        }
-        let whole = |log: &LogHeader| {
-            let record = text(log.record_id).map(Record::Log);
-            let record = record.or_else(|| found.records.remove(&log.record_id))?;
-            Some(NodeLog { record, inferred: log.placement.inference(), copies: Vec::new() })
-        };
-        node.logs = logs.iter().filter_map(whole).collect();
-        missing += logs.len() - node.logs.len();
-        fold_copies(node);
-        explain_failure(node);
-    }
-    if missing > 0 {
-        let failures = found.coverage.failures.join("; ");
-        journey
-            .head
-            .completeness
-            .reasons
-            .push(format!("what {missing} records of this page say could not be read: {failures}"));
-        journey.head.completeness.state = CompletenessState::Partial;
-    }
-    Ok(journey)
+/// A hash of all that a large span says; none for a small one.
+fn large_digest(span: &Span) -> Option<NonZeroU64> {
+    let mut said = (span.size_bytes() > COMPARED_SPAN_BYTES_MAX).then(|| span.clone())?;
+    said.common.record_id = RecordId::default();
+    NonZeroU64::new(XxHash3_64::oneshot(format!("{said:?}").as_bytes()) | 1)
 }

@@ -6,9 +6,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use needle_model::{
-    Attributes, CanonicalId, CommonFields, Coverage, ExcludedRecords, IdTerm, Link, Log, ReadError,
-    Record, RecordId, RecordPlace, Severity, Span, SpanId, SpanKind, StatusCode, TraceId,
-    UnixNanos, Value,
+    Attributes, CanonicalId, CommonFields, Coverage, ExcludedRecords, IdTerm, Link, Log,
+    PlacedRecords, ReadError, Record, RecordId, RecordPlace, Severity, Span, SpanId, SpanKind,
+    StatusCode, TraceId, UnixNanos, Value,
 };
 
 #[cfg(test)]
@@ -51,7 +51,7 @@ pub fn stitched_as(records: &[Record], options: StitchOptions, failures: Vec<Str
 impl JourneyOutline {
     /// All of it on one page.
     pub fn whole(self, read: &impl JourneyReader) -> Journey {
-        self.into_page(read).expect("memory does not fail")
+        self.into_page(read).expect("memory does not fail").0
     }
 }
 
@@ -387,12 +387,13 @@ impl JourneyReader for Shop {
         Ok(Coverage { shards_searched: 1, failures: Vec::new(), covered: None })
     }
 
-    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
-        let places: HashSet<&RecordPlace> = places.iter().collect();
+    fn records_at(&self, places: &[RecordPlace]) -> Result<PlacedRecords, ReadError> {
+        let wanted: HashSet<&RecordPlace> = places.iter().collect();
         let is_wanted = |record: &&Record| {
-            places.contains(&RecordPlace::in_memory(0, record.common().record_id.0 as u32))
+            wanted.contains(&RecordPlace::in_memory(0, record.common().record_id.0 as u32))
         };
-        Ok((self.records.iter().filter(is_wanted).cloned().collect(), Coverage::default()))
+        let records = self.records.iter().filter(is_wanted).cloned().collect();
+        Ok(PlacedRecords { records, places: places.len(), coverage: Coverage::default() })
     }
 }
 

@@ -17,7 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_api::{Hub, LinkedJourney};
+use needle_api::{Hub, LinkedJourney, OmittedRecords};
 use needle_model::predicate::{IdKind, IdTest, pasted_ids};
 use needle_model::{
     Attributes, CanonicalId, Coverage, ExcludedRecords, IdTerm, Log, ReadError, Record, RecordId,
@@ -27,11 +27,12 @@ use needle_model::{
 use super::id_sets::{IdSet, IdSets, RawIds, low_half};
 use super::interner::SourceInterner;
 use super::keys::SESSION_KEYS;
+use super::limit::{JourneyLimit, RoundCut, RoundSurvey, cut_reason, journey_bytes};
 use super::record_bits::RecordBits;
 use super::record_order::RecordRef;
 use super::records::{LogHeader, SpanHeader};
 use super::weak_ids::{Weakness, uses_of};
-use crate::limits::{CLOSE_IDS_MAX, CLOSE_RECORDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
+use crate::limits::{CLOSE_IDS_MAX, CLOSE_ROUNDS_MAX, HUB_IDS_MAX};
 
 /// All records that an id leads to.
 #[derive(Debug, Default)]
@@ -52,6 +53,8 @@ pub struct CollectedRecords {
     pub failures: Vec<String>,
     /// Limits that were reached, in words.
     pub cut: Vec<String>,
+    /// The records that did not fit into the [limit](JourneyLimit).
+    pub omitted: Option<OmittedRecords>,
     /// The terms that were searched for.
     pub(crate) terms: Vec<IdTerm>,
     /// The number of records that were found with them, including those of other journeys.
@@ -70,7 +73,7 @@ pub type RecordVisitor<'a> = dyn FnMut(Record, Option<RecordPlace>) + 'a;
 /// that are known already. If `id` itself is a hub, the journey consists of its own records. A
 /// trace that is a hub keeps its records too.
 pub fn collect_records(id: &str, fetch: impl Fetch) -> Result<CollectedRecords, ReadError> {
-    collect_beside(id, &|_| false, fetch)
+    collect_beside(id, &|_| false, &JourneyLimit::default(), fetch)
 }
 
 /// Passes the records that carry one of the terms to the visitor.
@@ -88,65 +91,52 @@ impl<F> Fetch for F where
 {
 }
 
-/// Whether a weak id joins no two of its records, as a placeholder does.
-pub fn joins_nothing(id: &CanonicalId, mut fetch: impl Fetch) -> Result<bool, ReadError> {
+/// Whether a weak id joins no two of its records, as a placeholder does. False if they are too many
+/// to tell.
+pub fn joins_nothing(
+    id: &CanonicalId,
+    limit: &JourneyLimit,
+    mut fetch: impl Fetch,
+) -> Result<bool, ReadError> {
     let mut found = ReachedRecords::new(IdTest::nothing());
-    fetch(&terms_of(id), &ExcludedRecords::nothing(), &mut |record, at| found.add(record, at))?;
+    fetch(&terms_of(id), &ExcludedRecords::nothing(), &mut |record, at| {
+        if found.bytes <= limit.bytes_max() {
+            found.add(record, at);
+        }
+    })?;
+    if found.bytes > limit.bytes_max() {
+        return Ok(false);
+    }
     let weak = found.with_weak_ids(&BTreeSet::from([id.clone()])).pop_first();
     Ok(weak.is_some_and(|(_, (weakness, _, mut records))| {
         found.uses(weakness, &mut records).into_iter().eq(0..records.len())
     }))
 }
 
-/// Like [`collect_records`], without reading the records of ids that are known to be hubs.
+/// Like [`collect_records`], within a limit, and without reading the records of ids that are known
+/// to be hubs.
 pub fn collect_beside(
     id: &str,
     is_hub: &dyn Fn(&CanonicalId) -> bool,
+    limit: &JourneyLimit,
     mut fetch: impl Fetch,
 ) -> Result<CollectedRecords, ReadError> {
     let Some(start) = pasted_ids::test_of(IdKind::Any, id) else {
         return Ok(CollectedRecords::default());
     };
-    let mut search = IdSearch::new(start);
-    for round in 0.. {
-        let terms = search.next_terms();
-        if terms.is_empty() {
-            break;
-        }
-        if round == CLOSE_ROUNDS_MAX {
-            search.collected.cut.push(format!(
-                "ids were followed {CLOSE_ROUNDS_MAX} times over; there may be more behind the \
-                 last ones"
-            ));
-            break;
-        }
-        let IdSearch { seen, found, .. } = &mut search;
-        let is_known = |record_id| seen.contains(record_id);
-        let known = if seen.len() == 0 {
-            ExcludedRecords::nothing()
-        } else {
-            ExcludedRecords::of(&is_known)
+    let (mut large_hubs, mut cut) = (limit.large_hubs().clone(), None);
+    loop {
+        let mut search = IdSearch::new(start.clone(), limit.bytes_max());
+        let is_hub = |id: &CanonicalId| large_hubs.contains(id) || is_hub(id);
+        let Some(survey) = search.run(&is_hub, cut.as_ref(), &mut fetch)? else {
+            search.report_limit(id, &large_hubs);
+            return Ok(search.finish());
         };
-        let (first_span, first_log) = (found.spans.len(), found.logs.len());
-        let coverage = fetch(&terms, &known, &mut |record, place| {
-            if !is_known(record.common().record_id) {
-                found.add(record, place);
-            }
-        })?;
-        seen.extend(found.spans[first_span..].iter().map(|(span, _)| span.record_id));
-        seen.extend(found.logs[first_log..].iter().map(|(log, _)| log.record_id));
-        search.collected.terms.extend(terms);
-        search.collected.records_found = search.seen.len() as u64;
-        search.follow(coverage, is_hub);
-        if search.seen.len() > CLOSE_RECORDS_MAX {
-            search.collected.cut.push(format!(
-                "the journey has more than {CLOSE_RECORDS_MAX} \
-                records; no further ids were followed"
-            ));
-            break;
-        }
+        let found = survey.large_hubs(limit);
+        cut = found.is_empty().then(|| survey.into_cut());
+        limit.large_hubs().extend(found.iter().cloned());
+        large_hubs.extend(found);
     }
-    Ok(search.finish())
 }
 
 /// What happens to an id that was searched for.
@@ -172,6 +162,8 @@ struct ReachedRecords {
     last_resource: Arc<Attributes>,
     sources: SourceInterner,
     log_bodies: LogBodies,
+    /// The memory that they count for.
+    bytes: usize,
 }
 
 impl ReachedRecords {
@@ -185,6 +177,7 @@ impl ReachedRecords {
             last_resource: Arc::default(),
             sources: SourceInterner::default(),
             log_bodies: LogBodies::default(),
+            bytes: 0,
         }
     }
 
@@ -206,10 +199,14 @@ impl ReachedRecords {
         }
         match record {
             Record::Span(span) => {
-                self.spans.push((self.sources.span_header(span, place), id_set));
+                let header = self.sources.span_header(span, place);
+                self.bytes += journey_bytes(RecordRef::Span(&header));
+                self.spans.push((header, id_set));
             }
             Record::Log(log) => {
-                self.logs.push((self.sources.log_header(&log, place), id_set));
+                let header = self.sources.log_header(&log, place);
+                self.bytes += journey_bytes(RecordRef::Log(&header));
+                self.logs.push((header, id_set));
                 if place.is_none() {
                     self.log_bodies.insert(log.common.record_id, log);
                 }
@@ -300,19 +297,113 @@ struct IdSearch {
     /// Ids to search for in the next round.
     frontier: BTreeSet<CanonicalId>,
     first_round: bool,
+    /// The memory that the records may count for.
+    bytes_max: usize,
     collected: CollectedRecords,
 }
 
 impl IdSearch {
-    fn new(start: IdTest) -> IdSearch {
+    fn new(start: IdTest, bytes_max: usize) -> IdSearch {
         IdSearch {
             frontier: start.ids().collect(),
             found: ReachedRecords::new(start),
             seen: RecordBits::default(),
             followed: BTreeMap::new(),
             first_round: true,
+            bytes_max,
             collected: CollectedRecords::default(),
         }
+    }
+
+    /// Runs all rounds, or returns the survey of the first that finds too many records.
+    fn run(
+        &mut self,
+        is_hub: &dyn Fn(&CanonicalId) -> bool,
+        cut: Option<&RoundCut>,
+        fetch: &mut impl Fetch,
+    ) -> Result<Option<RoundSurvey>, ReadError> {
+        for round in 0.. {
+            let terms = self.next_terms();
+            if terms.is_empty() {
+                break;
+            }
+            if round == CLOSE_ROUNDS_MAX {
+                self.collected.cut.push(format!(
+                    "ids were followed {CLOSE_ROUNDS_MAX} times over; there may be more behind the \
+                     last ones"
+                ));
+                break;
+            }
+            let cut = cut.filter(|cut| cut.round == round);
+            let (coverage, survey) = self.read_round(round, &terms, cut, fetch)?;
+            if survey.is_some() {
+                return Ok(survey);
+            }
+            self.collected.terms.extend(terms);
+            self.collected.records_found = self.seen.len() as u64;
+            self.follow(coverage, is_hub);
+            if let Some(omitted) = cut.and_then(|cut| cut.omitted) {
+                self.collected.records_found += (omitted.spans + omitted.logs) as u64;
+                self.collected.omitted = Some(omitted);
+                break;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Adds the new records of some terms. Returns their survey if they do not fit.
+    fn read_round(
+        &mut self,
+        round: usize,
+        terms: &[IdTerm],
+        cut: Option<&RoundCut>,
+        fetch: &mut impl Fetch,
+    ) -> Result<(Coverage, Option<RoundSurvey>), ReadError> {
+        let IdSearch { seen, found, frontier, bytes_max, .. } = self;
+        let is_known = |record_id| {
+            seen.contains(record_id) || cut.is_some_and(|cut| !cut.kept.contains(record_id))
+        };
+        let known = if seen.len() == 0 && cut.is_none() {
+            ExcludedRecords::nothing()
+        } else {
+            ExcludedRecords::of(&is_known)
+        };
+        let (first_span, first_log) = (found.spans.len(), found.logs.len());
+        let room_bytes = bytes_max.saturating_sub(found.bytes);
+        let mut survey: Option<(RoundSurvey, SourceInterner)> = None;
+        let coverage = fetch(terms, &known, &mut |record, place| {
+            if is_known(record.common().record_id) {
+                return;
+            }
+            if let Some((survey, sources)) = &mut survey {
+                return survey.add_record(record, sources);
+            }
+            found.add(record, place);
+            if found.bytes > *bytes_max && cut.is_none() {
+                let mut all = RoundSurvey::new(round, room_bytes, frontier);
+                found.spans[first_span..].iter().for_each(|(it, _)| all.add(RecordRef::Span(it)));
+                found.logs[first_log..].iter().for_each(|(it, _)| all.add(RecordRef::Log(it)));
+                survey = Some((all, SourceInterner::default()));
+            }
+        })?;
+        seen.extend(found.spans[first_span..].iter().map(|(span, _)| span.record_id));
+        seen.extend(found.logs[first_log..].iter().map(|(log, _)| log.record_id));
+        Ok((coverage, survey.map(|(survey, _)| survey)))
+    }
+
+    /// Says what the journey of `id` lacks because of its limit.
+    fn report_limit(&mut self, id: &str, large_hubs: &BTreeSet<CanonicalId>) {
+        // Unlike other hubs, a counter joins the records of each of its requests.
+        let is_counter = |hub: &&CanonicalId| Weakness::of(hub) == Some(Weakness::Counter);
+        let is_unread = |hub: &&CanonicalId| !self.found.start.ids().any(|start| start == **hub);
+        let met = large_hubs.iter().filter(|hub| self.followed.contains_key(hub));
+        let counters = met.filter(is_counter).filter(is_unread).map(|hub| {
+            let Hub { id, .. } = self.unread_hub(hub);
+            format!("too many records have the short id {id}, so it was not followed")
+        });
+        let omitted = self.collected.omitted.iter().map(|omitted| cut_reason(id, omitted));
+        let reasons = Vec::from_iter(omitted.chain(counters));
+        self.collected.cut.splice(..0, reasons);
     }
 
     /// The search terms of the next round.

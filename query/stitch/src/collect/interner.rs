@@ -7,12 +7,13 @@ use std::sync::Arc;
 use indexmap::{Equivalent, IndexMap};
 use needle_api::TargetKind;
 use needle_model::labels::LabelSource;
-use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span};
+use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span, Value};
 
 use super::access_line::{AccessLine, is_response};
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, URL_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::duplicate_statements::Text;
+use crate::limits::HEADER_TEXT_BYTES_MAX;
 use crate::peer_names::authority_of;
 
 /// All sources and names of a journey, each once.
@@ -75,6 +76,14 @@ impl SourceInterner {
         }
     }
 
+    /// Bounds its memory, for a caller that keeps no header.
+    pub(super) fn forget_if_many(&mut self) {
+        const KNOWN_MAX: usize = 256;
+        if self.sources.len() + self.names.len() + self.statements.len() > KNOWN_MAX {
+            *self = SourceInterner::default();
+        }
+    }
+
     fn url_host(&mut self, attributes: &Attributes) -> Option<Arc<str>> {
         let mut urls = attributes.iter().filter(|(key, _)| URL_KEYS.contains(&key.as_str()));
         let host = urls.find_map(|(_, url)| authority_of(url.as_str()?))?;
@@ -121,6 +130,7 @@ impl SourceInterner {
             source: self.source(common, &attributes),
             attributes,
             links: span.links.clone(),
+            digest: None,
             body: place.map_or_else(|| SpanBody::Loaded(span), SpanBody::OnDisk),
         }
     }
@@ -166,5 +176,12 @@ impl SourceInterner {
 }
 
 fn only(attributes: &Attributes, keys: &[&str]) -> Attributes {
-    attributes.iter().filter(|(key, _)| keys.contains(&key.as_str())).cloned().collect()
+    let shortened = |(key, value): &(String, Value)| match value {
+        Value::String(text) => {
+            let end = text.floor_char_boundary(HEADER_TEXT_BYTES_MAX);
+            (key.clone(), Value::String(text[..end].to_owned()))
+        }
+        other => (key.clone(), other.clone()),
+    };
+    attributes.iter().filter(|(key, _)| keys.contains(&key.as_str())).map(shortened).collect()
 }

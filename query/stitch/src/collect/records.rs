@@ -4,6 +4,7 @@
 //! request ids, resource) is stored once, as a [`RecordSource`]. Messages, and most attributes, are
 //! read later, for the page that shows them.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use needle_api::{Inference, TargetKind};
@@ -38,6 +39,8 @@ pub struct SpanHeader {
     pub(crate) attributes: Attributes,
     pub(crate) links: Vec<Link>,
     pub(crate) body: SpanBody,
+    /// A hash of all that it says, if it is large and another span has its id.
+    pub(crate) digest: Option<NonZeroU64>,
 }
 
 /// The whole span, or where to read it.
@@ -57,6 +60,9 @@ impl SpanHeader {
 
     /// Whether two spans with the same ids, kind and start are equal in everything else too.
     pub(crate) fn is_copy_of(&self, other: &SpanHeader) -> bool {
+        if self.digest.is_some() || other.digest.is_some() {
+            return self.digest == other.digest;
+        }
         if let (SpanBody::Loaded(own), SpanBody::Loaded(others)) = (&self.body, &other.body) {
             let mut others = others.clone();
             others.common.record_id = own.common.record_id;

@@ -55,6 +55,7 @@ pub(crate) fn completeness_of(
         shards_searched: collected.shards_searched,
         shards_failed,
         missing_parents,
+        omitted: collected.omitted,
     }
 }
 

@@ -8,6 +8,7 @@ mod collecting;
 mod failures;
 mod joined_ids;
 mod labels;
+mod limit;
 mod logs_alone;
 mod placing;
 mod properties;
