@@ -49,7 +49,7 @@ use crate::error::QueryError;
 use crate::journey::cache::JourneyCache;
 use crate::journey::neighbors::NeighborCache;
 use crate::language::Query;
-use crate::limits::TIMEOUT_RESERVE_SHARE;
+use crate::limits::{LISTED_JOURNEY_BYTES_MAX, TIMEOUT_RESERVE_SHARE};
 use crate::output::completeness::completeness;
 use crate::output::table::Table;
 use crate::response::{
@@ -63,6 +63,7 @@ use crate::search::field_rollups;
 use crate::search::{self, fields, histogram};
 use crate::services::graph::GraphScope;
 use crate::services::{self, graph};
+use crate::stitch::JourneyLimit;
 use budget::Budget;
 use deadline::AskedRange;
 pub use memory::AnswerMemory;
@@ -125,6 +126,8 @@ pub struct QueryEngine {
     neighbor_cache: NeighborCache,
     deadline: Option<Instant>,
     filter: Option<RecordFilter>,
+    /// The limit of its journeys, if they are the entries of a list.
+    listed_limit: Option<JourneyLimit>,
 }
 
 impl QueryEngine {
@@ -159,6 +162,7 @@ impl QueryEngine {
             neighbor_cache: NeighborCache::default(),
             deadline: None,
             filter: None,
+            listed_limit: None,
         }
     }
 
@@ -177,6 +181,18 @@ impl QueryEngine {
     /// The same engine for a request that keeps the memory of its answers there.
     pub fn with_answer_memory(&self, answer_memory: Weak<AnswerMemory>) -> QueryEngine {
         QueryEngine { answer_memory, ..self.clone() }
+    }
+
+    /// The same engine for a request that lists several journeys. Each has fewer records at most.
+    pub fn for_journey_list(&self) -> QueryEngine {
+        let listed_limit = Some(self.journey_limit().at_most(LISTED_JOURNEY_BYTES_MAX));
+        QueryEngine { listed_limit, ..self.clone() }
+    }
+
+    /// The limit of a journey that is asked for by its id.
+    fn journey_limit(&self) -> JourneyLimit {
+        let alone = || JourneyLimit::default().at_most(self.response_bytes_max());
+        self.listed_limit.clone().unwrap_or_else(alone)
     }
 
     /// The largest response that one query may have, in bytes.

@@ -22,7 +22,7 @@ pub use alerts::*;
 pub use deletion::{DeletionMark, RetentionMark};
 pub use engine::deletion::{DeleteBy, DeleteReading, DeleteRequest, WordMatch};
 pub use engine::summarizer::summarize;
-pub use engine::trace_view::TraceView;
+pub use engine::trace_view::{TraceDetail, TraceView};
 pub use engine::{
     AnswerMemory, QueryEngine, QuerySettings, StepRows, StepRunner, blocking, compared_services,
     serve_statement,

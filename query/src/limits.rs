@@ -2,7 +2,8 @@
 
 pub(crate) use needle_language::limits::QUERY_BYTES_MAX;
 pub(crate) use needle_stitch::limits::{
-    CLOSE_ROUNDS_MAX, HUB_IDS_MAX, JOURNEY_WHOLE_MAX, SIBLINGS_MIN,
+    CLOSE_ROUNDS_MAX, HUB_IDS_MAX, JOURNEY_WHOLE_MAX, RECORD_BYTES as JOURNEY_RECORD_BYTES,
+    SIBLINGS_MIN,
 };
 
 /// Names in the parameter `fields`.
@@ -39,8 +40,9 @@ pub(crate) const FACETS_MAX: usize = 32;
 pub(crate) const FACET_SAMPLE_RECORDS: usize = 200;
 /// Up to so many records, an empty search tries other queries by itself, also in all values.
 pub(crate) const PROBED_RECORDS_MAX: u64 = 10_000;
-/// Records that a search for journeys reads at a time.
+/// Records that a search for journeys reads at a time: at first, and while they have no new id.
 pub(crate) const JOURNEYS_SCAN_RECORDS: usize = if cfg!(test) { 16 } else { 512 };
+pub(crate) const JOURNEYS_SCAN_RECORDS_MAX: usize = 32 * JOURNEYS_SCAN_RECORDS;
 /// Journeys of another kind after which a page ends. Its cursor leads to the rest.
 pub(crate) const JOURNEYS_SKIPPED_MAX: u64 = if cfg!(test) { 40 } else { 10_000 };
 /// Journeys on one page. A larger limit is reduced to this, and the cursor leads to the rest.
@@ -82,8 +84,14 @@ pub(crate) const IDS_FOUND: usize = 20;
 /// Ids that it keeps until it drops all but the newest.
 pub(crate) const IDS_FOUND_KEPT: usize = 4_096;
 
-/// The memory that a record of a journey counts for: its outline, its node and its response.
-pub(crate) const JOURNEY_RECORD_BYTES: usize = 1_536;
+/// In a query of many journeys, one may take this fraction (one third) of the memory of a query.
+pub(crate) const BULK_JOURNEY_SHARE: usize = 3;
+/// The memory of an entry in a list of journeys, or in a sample of them.
+pub(crate) const LISTED_JOURNEY_BYTES_MAX: usize = 20_000 * JOURNEY_RECORD_BYTES;
+/// The mentions of a journey may fill this fraction (one eighth) of a page.
+pub(crate) const MENTIONS_PAGE_SHARE: usize = 8;
+/// Samples are shortened to about this size once those of an answer fill half a page.
+pub(crate) const SHORT_SAMPLE_BYTES: usize = 4 << 10;
 /// A journey that is shown as a trace ends with the page that reaches so many spans and logs.
 pub(crate) const TRACE_VIEW_RECORDS_MAX: usize = 200_000;
 /// Default number of nodes on a page of a journey.
@@ -188,8 +196,9 @@ pub(crate) const NEIGHBOR_RECORDS_MAX: usize = 1_000;
 /// Journeys whose clock offsets are cached, with a few kilobytes each.
 pub(crate) const NEIGHBORS_CACHED_MAX: usize = 4_096;
 
-/// Records a tail reads at a time.
+/// Records a tail reads at a time, and their size.
 pub(crate) const TAIL_BATCH_RECORDS: usize = 1_000;
+pub(crate) const TAIL_BATCH_BYTES: usize = 8 << 20;
 /// A tail that is further behind counts its matches, for at most that long. With more than these,
 /// it skips to the present and reports the number of skipped records.
 pub(crate) const TAIL_BEHIND_RECORDS_MAX: u64 = 200_000;

@@ -14,6 +14,7 @@ use super::scope::is_outcome_key;
 use crate::journey::bulk::BulkReader;
 use crate::response::CauseField;
 use crate::search::compare::differences_in_attributes;
+use crate::search::samples::SampleReader;
 
 /// Of the hurt requests and of the others.
 const COMPARED_MAX: usize = 300;
@@ -36,9 +37,10 @@ pub(super) fn examples(
     if rows.is_empty() {
         return Ok(Examples::new());
     }
-    let (found, _) = reader.snapshot().records_of_rows(&rows, &|| reader.is_cancelled())?;
-    coverage.add_failures(found.coverage.failures);
-    Ok(found.records.into_iter().map(|record| (record.common().record_id, record)).collect())
+    let cancelled = || reader.is_cancelled();
+    let (records, covered) = SampleReader::new(reader.snapshot(), &cancelled).read_rows(&rows)?;
+    coverage.add_failures(covered.failures);
+    Ok(records.into_iter().map(|record| (record.common().record_id, record)).collect())
 }
 
 /// The requests of all findings of an incident that have the same kind of rows as the first.

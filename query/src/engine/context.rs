@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use needle_sql::{Executor, QuerySource, note_on_list};
-use needle_storage::model::{IdTerm, Record, RecordId, Tenant, column};
+use needle_storage::model::{IdTerm, RecordId, Tenant, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{
-    ColumnScan, Coverage, ExcludedRecords, FieldCounts, FoundRecords, ReadError, RecordPlace,
-    ReusableResults, ScanProgress, Search, Snapshot,
+    ColumnScan, Coverage, ExcludedRecords, FieldCounts, FoundRecords, PlacedRecords, ReadError,
+    RecordPlace, ReusableResults, ScanProgress, Search, Snapshot,
 };
 
 use super::memory::{Held, QueryMemory};
@@ -18,14 +18,14 @@ use super::report::{Report, TimeRange};
 use crate::journey::neighbors::{Learned, NeighborCache, NeighborReader};
 use crate::journey::{self, bulk};
 use crate::language::Query;
-use crate::limits::{BULK_GRAPH_BYTES_MAX, JOURNEY_RECORD_BYTES};
+use crate::limits::{BULK_GRAPH_BYTES_MAX, JOURNEY_RECORD_BYTES, LISTED_JOURNEY_BYTES_MAX};
 use crate::rollups::reader::Visit;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::warnings::NEWEST_SHARDS;
 use crate::search::{self, warnings};
 use crate::services::requests::Resolved;
-use crate::stitch::RecordVisitor;
+use crate::stitch::{JourneyLimit, RecordVisitor};
 
 /// The memory of a journey is counted after each so many records.
 const JOURNEY_RECORDS_PER_CHARGE: usize = 4_096;
@@ -42,6 +42,9 @@ pub(super) struct QueryContext {
     pub(super) executor: Executor,
     /// None for records that are in no store.
     pub(super) memory: Option<Arc<QueryMemory>>,
+    pub(super) journey_limit: JourneyLimit,
+    /// What the records of its journeys count as.
+    journeys_are: Held,
     pub(super) report: Report,
     pub(super) deadline: Option<Instant>,
     /// What `is:request` and `is:failed` select in the steps of the query.
@@ -65,6 +68,8 @@ impl QueryContext {
             neighbor_cache,
             executor,
             memory: None,
+            journey_limit: JourneyLimit::default(),
+            journeys_are: Held::Work,
             report,
             deadline: None,
             requests: None,
@@ -79,6 +84,11 @@ impl QueryContext {
     /// The same query on an earlier snapshot.
     pub(super) fn on(&self, snapshot: Arc<Snapshot>) -> QueryContext {
         QueryContext { until: snapshot.next_record_id(), snapshot, ..self.clone() }
+    }
+
+    /// The same query, whose answer is one journey within a limit.
+    pub(super) fn for_journey(&self, limit: &JourneyLimit) -> QueryContext {
+        QueryContext { journey_limit: limit.clone(), journeys_are: Held::Answer, ..self.clone() }
     }
 
     /// The same query with an empty report. The flag cancels it, and `progress` has its scans.
@@ -132,9 +142,10 @@ impl QueryContext {
             &mut |record, place| {
                 count += 1;
                 if count.is_multiple_of(JOURNEY_RECORDS_PER_CHARGE) {
-                    self.memory
-                        .iter()
-                        .for_each(|it| _ = it.hold(Held::Answer, count * JOURNEY_RECORD_BYTES));
+                    // Records beyond the limit are only counted.
+                    let bytes = count.saturating_mul(JOURNEY_RECORD_BYTES);
+                    let bytes = bytes.min(self.journey_limit.bytes_max());
+                    self.memory.iter().for_each(|it| _ = it.hold_about(self.journeys_are, bytes));
                 }
                 take(record, place);
             },
@@ -256,8 +267,16 @@ impl journey::JourneyReader for QueryContext {
         self.outlines(terms, known, whole_max, &self.cancelled(), take)
     }
 
-    fn records_at(&self, places: &[RecordPlace]) -> Result<(Vec<Record>, Coverage), ReadError> {
-        self.snapshot.records_at(places)
+    fn records_at(&self, places: &[RecordPlace]) -> Result<PlacedRecords, ReadError> {
+        self.snapshot.records_at(places, &self.cancelled())
+    }
+
+    fn page_bytes_max(&self) -> usize {
+        self.snapshot.page_bytes_max()
+    }
+
+    fn limit(&self) -> JourneyLimit {
+        self.journey_limit.clone()
     }
 }
 
@@ -328,6 +347,10 @@ impl NeighborReader for QueryContext {
 
     fn on_snapshot(&self, snapshot: Snapshot) -> QueryContext {
         QueryContext { snapshot: Arc::new(snapshot), ..self.clone() }
+    }
+
+    fn for_list(self) -> QueryContext {
+        QueryContext { journey_limit: self.journey_limit.at_most(LISTED_JOURNEY_BYTES_MAX), ..self }
     }
 
     fn is_cancelled(&self) -> bool {

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_sql::steps::RecordPage;
-use needle_storage::model::{Record, RecordId, Signal, Value};
+use needle_storage::model::{RecordId, Signal, Value};
 use needle_storage::predicate::{Predicate, RecordSet};
-use needle_storage::{Coverage, DerivedRow, FieldComparison, RecordPlace, RecordSets, template_of};
+use needle_storage::{DerivedRow, FieldComparison, RecordPlace, RecordSets, template_of};
 
 use super::context::QueryContext;
 use super::selection::{Selection, derived_row};
@@ -17,6 +17,7 @@ use crate::rollups::reader::Reader;
 use crate::search::compare::ComparePlan;
 use crate::search::field_rollups;
 use crate::search::patterns::{PatternsPlan, Sample, rollup};
+use crate::search::samples::SampleReader;
 
 pub(super) fn patterns(
     context: &QueryContext,
@@ -26,36 +27,37 @@ pub(super) fn patterns(
         .select(&request.query.without_patterns(), request.start, request.end)?
         .noting_skipped();
     let (bounds, cancelled) = (context.snapshot.time_bounds(), context.cancelled());
+    let records = SampleReader::new(&context.snapshot, &cancelled);
     if !selection.query.sets_fields() {
         let plan = PatternsPlan::of(request, selection.stored()?, bounds)?;
         // Only the oldest records can show that a pattern is not new.
         let snapshot = context.snapshot.until(context.deadline.filter(|_| request.since.is_none()));
         let reader = Reader::new(&snapshot, &cancelled, (request.start, request.end));
         let (counted, has_places) = rollup::count(&reader, &plan.wanted)?;
-        return plan.answer(counted).with_samples(|samples| {
+        let answer = plan.answer(counted).with_samples(|samples| {
             if !has_places {
                 let row = |it: &Sample| DerivedRow {
                     record_id: it.record_id,
                     time: it.time,
                     fields: Vec::new(),
                 };
-                let rows: Vec<DerivedRow> = samples.iter().map(row).collect();
-                let (found, _) = context.snapshot.records_of_rows(&rows, &cancelled)?;
-                return Ok((found.records, found.coverage));
+                return Ok(records.read_rows(&Vec::from_iter(samples.iter().map(row)))?);
             }
-            let places: Vec<RecordPlace> = samples.iter().map(|sample| sample.place).collect();
-            Ok(context.snapshot.records_at(&places)?)
+            Ok(records.read_places(&Vec::from_iter(samples.iter().map(|sample| sample.place)))?)
         });
+        context.report.add_notes(records.notes());
+        return answer;
     }
     let (snapshot, predicate) = selection.clone().derived();
     let plan = PatternsPlan::of(request, predicate, bounds)?;
     let found = plan.answer(snapshot.count_templates(&plan.wanted, &cancelled)?);
     let rows = sample_rows(selection, found.samples())?;
-    found.with_samples(|samples| {
+    let answer = found.with_samples(|samples| {
         let rows: Vec<_> = samples.iter().filter_map(|it| rows.get(&it.place)).cloned().collect();
-        let (found, _) = context.snapshot.records_of_rows(&rows, &cancelled)?;
-        Ok::<(Vec<Record>, Coverage), _>((found.records, found.coverage))
-    })
+        Ok(records.read_rows(&rows)?)
+    });
+    context.report.add_notes(records.notes());
+    answer
 }
 
 /// Runs the steps again for the rows of the samples. Of the rows of a record, a sample is one whose

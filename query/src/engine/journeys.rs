@@ -18,7 +18,7 @@ use crate::journey::background::{self, KindFilter};
 use crate::journey::cache::{CacheKey, CachedJourney, JourneyCache};
 use crate::journey::{JourneyOutline, JourneyPage};
 use crate::journey::{first_error, list, mentions, neighbor_clocks, slowest};
-use crate::limits::JOURNEY_WHOLE_MAX;
+use crate::limits::{JOURNEY_WHOLE_MAX, MENTIONS_PAGE_SHARE};
 use crate::response::cursor::{self, CursorTree, JourneySnapshot};
 use crate::response::{
     Journey, JourneyCounts, JourneyRequest, JourneysAnswer, Order, Scope, SearchRequest,
@@ -35,8 +35,12 @@ impl QueryEngine {
         tenant: &Tenant,
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
-        let (cache, key) = (self.journey_cache.clone(), CacheKey::of(tenant, &request));
-        self.run("journey", tenant, move |context| page_of(&context, &cache, &key, &request)).await
+        let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
+        let key = CacheKey::of(tenant, &request, &limit);
+        self.run("journey", tenant, move |context| {
+            page_of(&context.for_journey(&limit), &cache, &key, &request)
+        })
+        .await
     }
 
     /// The same, with the records that mention the journey on its first page.
@@ -45,14 +49,15 @@ impl QueryEngine {
         tenant: &Tenant,
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
-        let cache = self.journey_cache.clone();
-        let key = CacheKey::of(tenant, &request);
+        let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
+        let key = CacheKey::of(tenant, &request, &limit);
         self.run("journey", tenant, move |context| {
             // They are not cached with the tree, because a deletion of them leaves it intact.
-            let mut journey = page_of(&context, &cache, &key, &request)?;
+            let mut journey = page_of(&context.for_journey(&limit), &cache, &key, &request)?;
             if let Some(journey) = journey.as_mut().filter(|_| request.cursor.is_none()) {
-                journey.head.mentions =
-                    mentions::find(&context.snapshot, journey, &context.cancelled())?;
+                let bytes_max = context.snapshot.page_bytes_max() / MENTIONS_PAGE_SHARE;
+                let snapshot = context.snapshot.with_smaller_pages(bytes_max);
+                journey.head.mentions = mentions::find(&snapshot, journey, &context.cancelled())?;
             }
             Ok(journey)
         })
@@ -66,8 +71,10 @@ impl QueryEngine {
         tenant: &Tenant,
         request: JourneyRequest,
     ) -> Result<Option<(Journey, String)>, QueryError> {
-        let (cache, key) = (self.journey_cache.clone(), CacheKey::of(tenant, &request));
+        let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
+        let key = CacheKey::of(tenant, &request, &limit);
         self.run("journey", tenant, move |context| {
+            let context = context.for_journey(&limit);
             if let Some(same) = cache.get_fresh(&key, &context.snapshot) {
                 return Ok(Some((same.outline.journey.clone(), same.name.to_string())));
             }
@@ -183,7 +190,7 @@ fn page_of(
     };
     let Some((outline, name)) = stitched else { return Ok(None) };
     if !page.leaves_some(&outline) {
-        return Ok(Some(outline.into_page(context)?));
+        return Ok(Some(page.with_all(context, outline, name)?));
     }
     let (outline, snapshot) = (Arc::new(outline), context.snapshot.clone());
     cache.insert(key.clone(), CachedJourney { name, outline: outline.clone(), snapshot });

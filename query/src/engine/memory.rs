@@ -5,12 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use needle_sql::MemoryAccount;
+use needle_storage::PageCharge;
 use parking_lot::Mutex;
 
 use super::budget::{Budget, Grant};
 
 /// A grant changes in such steps, because each change takes the lock of the budget.
 const STEP_BYTES: usize = 1 << 20;
+/// A page is in memory as records, and then also as a response.
+pub(super) const PAGE_COPIES: usize = 3;
 
 /// What a query holds outside of its plans. Each kind counts with its largest size so far.
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +84,8 @@ impl QueryMemory {
         is_granted
     }
 
-    /// Holds an estimate, or as much of it as one query may have.
+    /// Holds an estimate, or as much of it as one query may have. A measured size is for
+    /// [`QueryMemory::hold`].
     pub(super) fn hold_about(&self, kind: Held, bytes: usize) -> bool {
         let state = self.state.lock();
         let others = state.used - state.held[kind as usize];
@@ -91,6 +95,14 @@ impl QueryMemory {
         let bytes_max =
             if matches!(kind, Held::Work) { self.bytes_max() / 3 } else { self.bytes_max() };
         self.hold(kind, bytes.min(bytes_max.saturating_sub(others)))
+    }
+
+    /// Holds the memory of a page. Its records count in full. What it needs beside them is an
+    /// estimate, so that a page of one very large record still has an answer.
+    pub(super) fn hold_page(&self, page: PageCharge) -> bool {
+        let reading = page.record_bytes + page.reading_bytes;
+        self.hold_about(Held::Answer, reading.max(page.expected_bytes * PAGE_COPIES))
+            && self.hold(Held::Answer, page.record_bytes)
     }
 
     /// Holds the estimate of work that takes many seconds. Under a small memory limit its grant is
@@ -170,22 +182,42 @@ impl MemoryAccount for QueryMemory {
 
 /// The memory of the largest answer to the queries of a request. It counts until this is dropped.
 #[derive(Debug, Default)]
-pub struct AnswerMemory(Mutex<Option<Grant>>);
+pub struct AnswerMemory(Mutex<KeptAnswer>);
+
+#[derive(Debug, Default)]
+struct KeptAnswer {
+    grant: Option<Grant>,
+    /// The queries of the request that wait for memory.
+    waiting: usize,
+}
 
 impl AnswerMemory {
     /// Whether it counts for anything.
     pub fn is_empty(&self) -> bool {
-        self.0.lock().is_none()
+        self.0.lock().grant.is_none()
     }
 
     pub(super) fn keep(&self, grant: Grant) {
         let mut kept = self.0.lock();
-        if kept.as_ref().is_none_or(|kept| kept.bytes() < grant.bytes()) {
-            *kept = Some(grant);
+        if kept.waiting == 0 && kept.grant.as_ref().is_none_or(|it| it.bytes() < grant.bytes()) {
+            kept.grant = Some(grant);
         }
     }
 
-    pub(super) fn release(&self) {
-        self.0.lock().take();
+    /// Holds nothing while a query of the request waits for a grant. Otherwise it could wait for
+    /// the answer of another query of the same request.
+    pub(super) async fn released_during(&self, admission: impl Future<Output = Grant>) -> Grant {
+        struct Waiting<'a>(&'a AnswerMemory);
+        impl Drop for Waiting<'_> {
+            fn drop(&mut self) {
+                self.0.0.lock().waiting -= 1;
+            }
+        }
+        {
+            let mut kept = self.0.lock();
+            (kept.grant, kept.waiting) = (None, kept.waiting + 1);
+        }
+        let _waiting = Waiting(self);
+        admission.await
     }
 }

@@ -7,7 +7,7 @@ use needle_storage::{DerivedRow, Search};
 use super::selection::Selection;
 use crate::error::QueryError;
 use crate::output::completeness::completeness;
-use crate::response::cursor::{self, RowPosition};
+use crate::response::cursor::{self, RowPosition, SortedPosition};
 use crate::response::{Order, SearchAnswer, SearchRequest};
 use crate::search;
 
@@ -18,6 +18,15 @@ const SLICE_GROWTH: u64 = 8;
 
 /// A position in the order of records.
 type Place = (UnixNanos, RecordId);
+
+/// Where a page of rows begins.
+enum PageStart {
+    /// In the order of records, after a position.
+    After(Option<RowPosition>),
+    /// In the order of `sort`, after the rows of these records. Such a page has a cursor only if it
+    /// ends before its limit, because each further page sorts all rows again.
+    Sorted(Vec<Place>),
+}
 
 impl Selection {
     /// The page that a request describes.
@@ -41,14 +50,14 @@ impl Selection {
 
     fn page_of_steps(&self, request: &SearchRequest) -> Result<SearchAnswer, QueryError> {
         let (limit, is_sorted) = (search::limit_of(request)?, self.query.sorts());
-        if is_sorted && request.cursor.is_some() {
-            return Err(QueryError::Parameter(
-                "records after `sort` have no cursor: leave it out, and raise `limit`".to_owned(),
-            ));
-        }
-        let from = request.cursor.as_deref().map(|text| cursor::to_row(request.order, text));
-        let from = from.transpose()?;
-        let rows = self.rows_from(from, request.order, limit + 1)?;
+        let (from, rows) = if is_sorted {
+            let from = request.cursor.as_deref().map(|text| cursor::to_sorted(request.order, text));
+            self.sorted_rows_from(from.transpose()?, request.order, limit + 1)?
+        } else {
+            let from = request.cursor.as_deref().map(|text| cursor::to_row(request.order, text));
+            let from = from.transpose()?;
+            (PageStart::After(from), self.rows_from(from, request.order, limit + 1)?)
+        };
         let page = &rows[..rows.len().min(limit)];
         let (found, taken) =
             self.context.snapshot.records_of_rows(page, &self.context.cancelled())?;
@@ -57,18 +66,57 @@ impl Selection {
             completeness: completeness(&found.coverage),
             ..SearchAnswer::default()
         };
-        match rows.get(taken) {
-            Some(_) if is_sorted => answer.notes.push(format!(
-                "more than these {taken} records match, but records after `sort` have no next \
-                 page: raise the limit, or end the query with `| fields ...` for a whole table"
-            )),
-            Some(next) => {
+        let Some(next) = rows.get(taken) else { return Ok(answer) };
+        match from {
+            PageStart::After(from) => {
                 let position = position_after(&rows[..taken], next, from);
                 answer.next_cursor = position.map(|at| cursor::of_row(request.order, at));
             }
-            None => {}
+            PageStart::Sorted(mut earlier) if taken < limit => {
+                earlier.extend(rows[..taken].iter().map(place_of));
+                let position = SortedPosition::behind(&earlier);
+                answer.next_cursor = position.map(|at| cursor::of_sorted(request.order, at));
+            }
+            PageStart::Sorted(earlier) => answer.notes.push(format!(
+                "more than these {} records match, but records after `sort` have no next page: \
+                 raise the limit, or end the query with `| fields ...` for a whole table",
+                earlier.len() + taken
+            )),
         }
         Ok(answer)
+    }
+
+    /// The first `count` sorted rows after a position. It sorts again, and finds the last row of the
+    /// earlier page. New records may have moved that back.
+    fn sorted_rows_from(
+        &self,
+        from: Option<SortedPosition>,
+        order: Order,
+        count: usize,
+    ) -> Result<(PageStart, Vec<DerivedRow>), QueryError> {
+        let Some(SortedPosition { place, repeats, rows: seen }) = from else {
+            return Ok((PageStart::Sorted(Vec::new()), self.rows_from(None, order, count)?));
+        };
+        let mut limit = seen.saturating_add(count);
+        loop {
+            let mut rows = self.rows_from(None, order, limit)?;
+            let has_all = rows.len() < limit;
+            let own = rows.iter().enumerate().filter(|(_, row)| place_of(row) == place);
+            match own.map(|(at, _)| at + 1).nth(repeats) {
+                Some(first) if has_all || first + count <= rows.len() => {
+                    let earlier = rows.drain(..first).map(|row| place_of(&row)).collect();
+                    rows.truncate(count);
+                    return Ok((PageStart::Sorted(earlier), rows));
+                }
+                None if has_all => {
+                    return Err(QueryError::StaleCursor(
+                        "the last record of the earlier page no longer matches: search again"
+                            .to_owned(),
+                    ));
+                }
+                _ => limit = limit.saturating_mul(2),
+            }
+        }
     }
 
     /// The first `count` rows after a position.

@@ -12,13 +12,13 @@ use needle_storage::{ReadError, StoreSettings};
 use super::budget::Grant;
 use super::context::QueryContext;
 use super::deadline::AskedRange;
-use super::memory::{Held, QueryMemory, RunEnd};
+use super::memory::{Held, PAGE_COPIES, QueryMemory, RunEnd};
 use super::report::Answer;
 use super::{QueryEngine, QuerySettings};
 use crate::error::QueryError;
+use crate::limits::BULK_JOURNEY_SHARE;
+use crate::stitch::JourneyLimit;
 
-/// A page is in memory as records, and then also as a response.
-const PAGE_COPIES: usize = 3;
 /// The memory limit that is assumed where the system names none.
 const UNKNOWN_LIMIT_BYTES: u64 = 8 << 30;
 
@@ -63,6 +63,17 @@ impl QueryEngine {
             Ok(answer)
         })
         .await
+    }
+
+    /// Waits for the memory of a response that is made of several answers, and keeps it until that
+    /// is sent. `bytes` is an estimate.
+    pub async fn hold_response(&self, tenant: &Tenant, bytes: usize) {
+        let kept = self.answer_memory.upgrade();
+        let Some(kept) = kept.filter(|_| bytes > self.budget.place_bytes()) else { return };
+        let admission = self.budget.admit(self.budget.ticket(), tenant, bytes);
+        let mut grant = kept.released_during(admission).await;
+        grant.leave_place(bytes);
+        kept.keep(grant);
     }
 
     /// Runs a query of several scans, which may get a later start at the deadline.
@@ -117,7 +128,11 @@ impl QueryEngine {
         let ticket = self.budget.ticket();
         let mut bytes = 0;
         let answer = loop {
-            let grant = self.budget.admit(ticket, tenant, bytes).await;
+            let admission = self.budget.admit(ticket, tenant, bytes);
+            let grant = match self.answer_memory.upgrade().filter(|_| bytes > 0) {
+                Some(earlier) => earlier.released_during(admission).await,
+                None => admission.await,
+            };
             let ended = tokio::task::spawn_blocking(move || (run.once(grant), run)).await;
             let ((answer, end), same) = match ended {
                 Ok(ended) => ended,
@@ -132,7 +147,6 @@ impl QueryEngine {
                 RunEnd::TooLarge => break Err(too_large()),
                 RunEnd::Lacks(lacked) => bytes = lacked,
             }
-            answer_memory.inspect(|earlier| earlier.release());
             run = same;
         };
         counted.finish(outcome(&answer));
@@ -160,9 +174,7 @@ impl Run {
         let memory = QueryMemory::new(&engine.budget, grant);
         // A cached snapshot outlives its query.
         let of_pages = Arc::downgrade(&memory);
-        let reserve = move |bytes: usize| {
-            of_pages.upgrade().is_none_or(|it| it.hold_about(Held::Answer, bytes * PAGE_COPIES))
-        };
+        let reserve = move |page| of_pages.upgrade().is_none_or(|it| it.hold_page(page));
         let snapshot = engine.records_of(tenant).latest().with_page_memory(Arc::new(reserve));
         let answer = match hold_work(&memory, kind, snapshot.shard_rows()) {
             true => {
@@ -177,6 +189,8 @@ impl Run {
                 );
                 context.deadline = engine.deadline;
                 context.memory = Some(memory.clone());
+                let bytes_max = engine.response_bytes_max() / BULK_JOURNEY_SHARE;
+                context.journey_limit = JourneyLimit::default().at_most(bytes_max);
                 (self.query)(context)
             }
             false => Err(ReadError::Cancelled.into()),

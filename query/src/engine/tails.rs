@@ -11,14 +11,14 @@ use needle_storage::predicate::{Predicate, RecordFilter};
 use needle_storage::{MatchesByPredicate, ReadError, RecordsSince};
 use parking_lot::Mutex;
 
-use super::memory::{AnswerMemory, Held};
+use super::memory::{AnswerMemory, PAGE_COPIES};
 use super::selection::fields_bytes;
 use super::sql::query_error;
 use super::visible::VisibleRecords;
 use super::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::Query;
-use crate::limits::{TAIL_BACKFILL_MAX, TAIL_COUNT_MAX_MS};
+use crate::limits::{TAIL_BACKFILL_MAX, TAIL_BATCH_BYTES, TAIL_COUNT_MAX_MS};
 use crate::response::{CompletenessState, SearchRequest, TailEvent};
 use crate::search::query_ids::add_words_as_ids;
 use crate::tail::{self, TailDispatcher, TailRequest};
@@ -100,27 +100,29 @@ impl QueryEngine {
         Ok(older.chain(tail::with_steps(events, Arc::new(steps), heartbeat).right_stream()))
     }
 
-    /// The id of the next record, the newest matches or rows of steps before it, and
-    /// whether all of these could be searched.
+    /// The id of the next record, the newest matches or rows of steps before it, and whether all of
+    /// these could be searched and fit into memory.
     async fn newest_rows(
         &self,
         tenant: &Tenant,
         query: Query,
         limit: usize,
     ) -> Result<(RecordId, Vec<Record>, bool), QueryError> {
+        let bytes_max = self.response_bytes_max() / PAGE_COPIES;
         self.run("tail", tenant, move |context| {
             let selection = context.select(&query, None, None)?;
             let (mut request, mut newest) = (SearchRequest::default(), Vec::new());
             let mut is_complete = true;
             let mut bytes = 0;
             while newest.len() < limit {
+                if bytes >= bytes_max {
+                    is_complete = false;
+                    break;
+                }
                 request.limit = limit - newest.len();
                 let page = context.report.complete(selection.page(&request))?;
-                // The next page is read beside them.
                 bytes += page.records.iter().map(Record::size_bytes).sum::<usize>();
-                if !context.memory.as_ref().is_none_or(|it| it.hold(Held::Answer, 2 * bytes)) {
-                    return Err(ReadError::Cancelled.into());
-                }
+                context.snapshot.hold_records(bytes)?;
                 is_complete &= page.completeness.state != CompletenessState::Partial;
                 newest.extend(page.records);
                 let Some(cursor) = page.next_cursor else { break };
@@ -181,7 +183,7 @@ impl tail::TailSource for StoreTailSource {
         predicate: &Predicate,
         limit: usize,
     ) -> Result<RecordsSince, ReadError> {
-        self.0.snapshot().accepted_from(from, predicate, limit)
+        self.0.snapshot().with_smaller_pages(TAIL_BATCH_BYTES).accepted_from(from, predicate, limit)
     }
 
     fn accepted_between(

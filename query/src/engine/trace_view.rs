@@ -7,14 +7,21 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use needle_storage::model::{
-    CommonFields, ORIGINAL_KEY, Record, Span, SpanEvent, SpanId, Tenant, TraceId, Value,
+    Attributes, CommonFields, ORIGINAL_KEY, Record, Span, SpanEvent, SpanId, Tenant, TraceId,
+    Value, attributes_bytes,
 };
 use twox_hash::XxHash3_64;
 
+use super::memory::PAGE_COPIES;
 use crate::error::QueryError;
 use crate::limits::TRACE_VIEW_RECORDS_MAX;
 use crate::response::{CompletenessState, JourneyRequest, Node};
 use crate::{QueryEngine, record_message};
+
+/// The attribute that says why a trace lacks records.
+const CUT_KEY: &str = "needle.partial";
+/// The memory of a small object while a response is a tree of JSON values.
+const JSON_OBJECT_BYTES: usize = 640;
 
 /// A journey as one trace.
 #[derive(Clone, Debug)]
@@ -27,6 +34,17 @@ pub struct TraceView {
     pub sent: Vec<(usize, bool)>,
     /// Why some are missing.
     pub warnings: Vec<String>,
+    /// Whether some are missing because of its size.
+    pub is_cut: bool,
+}
+
+/// What a view has of the records of a journey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TraceDetail {
+    /// Spans with their attributes and events, and logs as events.
+    Whole,
+    /// Only the ids, names, times and statuses of spans.
+    Shape,
 }
 
 impl QueryEngine {
@@ -35,6 +53,7 @@ impl QueryEngine {
         &self,
         tenant: &Tenant,
         id: &str,
+        detail: TraceDetail,
     ) -> Result<Option<TraceView>, QueryError> {
         let mut request = JourneyRequest {
             id: id.to_owned(),
@@ -50,35 +69,122 @@ impl QueryEngine {
                 spans: Vec::new(),
                 sent: Vec::new(),
                 warnings: Vec::new(),
+                is_cut: false,
             });
             let is_partial = page.completeness.state == CompletenessState::Partial;
             if (is_partial || self.filter().is_some()) && view.warnings.is_empty() {
                 view.warnings.clone_from(&page.completeness.reasons);
             }
+            let omitted = page.completeness.omitted;
             let first = page.trace_ids.iter().min().copied().unwrap_or(view.id);
             // The logs of a node may go on over several pages.
-            for mut node in page.nodes.into_iter().filter(|it| !it.missing || it.logs_total > 0) {
+            for node in page.nodes.into_iter().filter(|it| !it.missing || it.logs_total > 0) {
                 records += 1 + node.logs.len();
                 let place = *places.entry(node.node_id.clone()).or_insert(view.spans.len());
-                if place == view.spans.len() {
-                    let sent = node.span.iter().filter(|it| it.common.trace_id == Some(view.id));
-                    view.sent.extend(sent.map(|it| (place, it.parent_span_id.is_none())));
-                    view.spans.push(span_of(&mut node, view.id, first));
-                }
-                view.spans[place].events.extend(node.logs.iter().map(|log| event_of(&log.record)));
+                view.add(node, place, first, detail);
             }
+            if detail == TraceDetail::Whole {
+                view.truncate(self.response_bytes_max());
+            }
+
             request.cursor = page.next_cursor;
-            if request.cursor.is_none() {
-                break;
-            } else if records >= TRACE_VIEW_RECORDS_MAX {
-                view.warnings.push(format!(
-                    "this is the first {records} spans and logs: `needle trace` shows all"
-                ));
+            if request.cursor.is_some() && records >= TRACE_VIEW_RECORDS_MAX && !view.is_cut {
+                view.note_first(records);
+            }
+            if request.cursor.is_none() || view.is_cut {
+                if omitted.is_some() && !view.is_cut {
+                    view.mark_cut(view.warnings.join("; "));
+                }
                 break;
             }
         }
         Ok(view)
     }
+}
+
+impl TraceView {
+    /// About the memory that its response takes.
+    pub fn response_bytes(&self) -> usize {
+        let events = self.spans.iter().flat_map(|span| &span.events).map(event_bytes);
+        self.spans.iter().map(span_bytes).chain(events).sum()
+    }
+
+    /// Keeps the first spans and events whose response takes about so many bytes, and at least one
+    /// of each.
+    pub fn truncate(&mut self, bytes_max: usize) {
+        let (mut bytes, mut kept) = (0, 0);
+        let mut fits = |more: usize, is_needed: bool| {
+            bytes += more;
+            kept += usize::from(is_needed || bytes <= bytes_max);
+            is_needed || bytes <= bytes_max
+        };
+        let end = self.spans.iter().enumerate().find_map(|(at, span)| {
+            if !fits(span_bytes(span), at == 0) {
+                return Some((at, None));
+            }
+            let mut events = span.events.iter().enumerate();
+            let event = events.position(|(own, it)| !fits(event_bytes(it), at + own == 0))?;
+            Some((at + 1, Some(event)))
+        });
+        let Some((spans, events)) = end else { return };
+        self.spans.truncate(spans);
+        self.spans[spans - 1].events.truncate(events.unwrap_or(usize::MAX));
+        self.sent.retain(|(place, _)| *place < spans);
+        self.note_first(kept);
+    }
+
+    /// Says on its first span that records are missing. Not every API has a place for warnings.
+    pub fn mark_cut(&mut self, reason: String) {
+        self.is_cut = true;
+        if let Some(first) = self.spans.first_mut() {
+            first.common.attributes.retain(|(key, _)| key != CUT_KEY);
+            first.common.attributes.push((CUT_KEY.to_owned(), Value::String(reason)));
+        }
+    }
+
+    fn note_first(&mut self, records: usize) {
+        const START: &str = "this is the first";
+        let reason = format!("{START} {records} spans and logs: `needle trace` shows all");
+        self.warnings.retain(|warning| !warning.starts_with(START));
+        self.warnings.push(reason.clone());
+        self.mark_cut(reason);
+    }
+
+    /// Adds a node, or further logs of the one at `place`. Ids are made of the `first` trace.
+    fn add(&mut self, mut node: Node, place: usize, first: TraceId, detail: TraceDetail) {
+        if place == self.spans.len() {
+            let sent = node.span.iter().filter(|it| it.common.trace_id == Some(self.id));
+            self.sent.extend(sent.map(|it| (place, it.parent_span_id.is_none())));
+            self.spans.push(span_of(&mut node, self.id, first));
+        }
+        let span = &mut self.spans[place];
+        match detail {
+            TraceDetail::Whole => {
+                span.events.extend(node.logs.iter().map(|it| event_of(&it.record)))
+            }
+            TraceDetail::Shape => {
+                (span.common.attributes, span.events, span.links, span.status_message) =
+                    Default::default();
+            }
+        }
+    }
+}
+
+/// The memory of a span in a response, without its events.
+fn span_bytes(span: &Span) -> usize {
+    let texts = span.name.len() + span.status_message.as_ref().map_or(0, String::len);
+    let links = span.links.iter().map(|link| object_bytes(0, &link.attributes));
+    JSON_OBJECT_BYTES + object_bytes(texts, &span.common.attributes) + links.sum::<usize>()
+}
+
+fn event_bytes(event: &SpanEvent) -> usize {
+    object_bytes(event.name.len(), &event.attributes)
+}
+
+/// The same for some texts and attributes. Each attribute becomes an object.
+fn object_bytes(text_bytes: usize, attributes: &Attributes) -> usize {
+    PAGE_COPIES * (text_bytes + attributes_bytes(attributes))
+        + JSON_OBJECT_BYTES * (2 + attributes.len())
 }
 
 /// The trace that was asked for, or else the first of the journey, or else one made of the id.

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use crate::journey::{JourneyOutline, is_intact_in};
 use crate::response::cursor::JourneySnapshot;
 use crate::response::{CompletenessState, JourneyRequest};
+use crate::stitch::JourneyLimit;
 
 /// Time in the cache after the last page. The shard files that it refers to are cached as long.
 const CACHED_FOR: Duration = Duration::from_secs(60);
@@ -22,15 +23,18 @@ pub(crate) struct CacheKey {
     id: String,
     inferred: bool,
     corrected: bool,
+    /// The limit of the journey.
+    bytes_max: usize,
 }
 
 impl CacheKey {
-    pub(crate) fn of(tenant: &Tenant, request: &JourneyRequest) -> CacheKey {
+    pub(crate) fn of(tenant: &Tenant, request: &JourneyRequest, limit: &JourneyLimit) -> CacheKey {
         CacheKey {
             tenant: tenant.clone(),
             id: request.id.clone(),
             inferred: request.inferred,
             corrected: request.corrected,
+            bytes_max: limit.bytes_max(),
         }
     }
 }

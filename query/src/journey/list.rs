@@ -18,7 +18,9 @@ use super::bulk::{self, BulkReader, Detail, opening_id};
 use super::neighbors::NeighborReader;
 use super::{first_error, title};
 use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
-use crate::limits::{JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS, JOURNEYS_SKIPPED_MAX};
+use crate::limits::{
+    JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS, JOURNEYS_SCAN_RECORDS_MAX, JOURNEYS_SKIPPED_MAX,
+};
 use crate::output::completeness::completeness;
 use crate::response::cursor;
 use crate::response::{Journey, JourneySummary, JourneysAnswer, Order};
@@ -126,6 +128,11 @@ impl Matches {
                 Some(_) => {}
             }
         }
+
+        // A stuck id has very many matches, and each read of them is a search.
+        if window.is_empty() {
+            self.rest.limit = (2 * self.rest.limit).min(JOURNEYS_SCAN_RECORDS_MAX);
+        }
         Ok(window)
     }
 }
@@ -195,7 +202,7 @@ pub(crate) fn page_of<'a>(
     let mut journeys = Vec::new();
     let mut limits = Vec::new();
     for id in ids {
-        let compute = |snapshot| Listed::read(&read.on_snapshot(snapshot), id, now);
+        let compute = |snapshot| Listed::read(&read.on_snapshot(snapshot).for_list(), id, now);
         let listed = known.get_or_compute(id, |_| true, compute, &|| read.is_cancelled())?;
         let Listed { summary, failures, limit } = Arc::unwrap_or_clone(listed);
         coverage.add_failures(failures);
@@ -246,6 +253,7 @@ impl Listed {
 
         let mut summary = summary_without_error(&journey);
         summary.ids = ids_of(&journey);
+        summary.is_partial = !cut.is_empty();
         if summary.errors > 0 {
             summary.first_error = first_error::of(read, &summary)?;
         }
@@ -256,26 +264,30 @@ impl Listed {
     }
 }
 
-/// One line of a list without the first error, which needs another search.
+/// One line of a list without the first error, which needs another search. The records that a large
+/// journey leaves out count, too.
 pub(crate) fn summary_without_error(journey: &Journey) -> JourneySummary {
     let root =
         journey.nodes.iter().find(|node| node.depth == 0 && node.is_span).or(journey.nodes.first());
     let total = |count: fn(&crate::response::JourneyService) -> usize| {
-        journey.services.iter().map(count).sum()
+        journey.services.iter().map(count).sum::<usize>()
     };
+    let omitted = journey.completeness.omitted;
+    let end = omitted.map_or(journey.end, |omitted| omitted.end.max(journey.end));
     JourneySummary {
         id: journey.id.clone(),
         start: journey.start,
-        duration_ns: journey.end.since(journey.start),
+        duration_ns: end.since(journey.start),
         root: root.map_or_else(String::new, |node| {
             format!("{} {}", node.service, node.name).trim().to_owned()
         }),
         root_service: root.map_or_else(String::new, |node| node.service.to_string()),
         root_label: root.map_or_else(String::new, |node| node.label.to_string()),
         services: journey.services.iter().map(|service| service.name.clone()).collect(),
-        spans: total(|service| service.spans),
-        logs: total(|service| service.logs),
-        errors: total(|service| service.errors),
+        spans: total(|service| service.spans) + omitted.map_or(0, |it| it.spans),
+        logs: total(|service| service.logs) + omitted.map_or(0, |it| it.logs),
+        errors: total(|service| service.errors) + omitted.map_or(0, |it| it.errors),
+        is_partial: omitted.is_some(),
         first_error: None,
         title: None,
         fields: None,

@@ -31,7 +31,7 @@ use crate::response::{CompletenessState, Journey, JourneyRequest};
 pub(crate) use crate::stitch::{
     JourneyOutline, JourneyReader, outline, read_collected, read_copies,
 };
-use crate::stitch::{LOG_KEYS, NodeRecords, RecordVisitor, SPAN_KEYS, filled};
+use crate::stitch::{LOG_KEYS, NodeRecords, PageEnd, RecordVisitor, SPAN_KEYS, filled};
 
 /// What a search for journeys reads from.
 pub(crate) trait SearchReader: JourneyReader {
@@ -118,9 +118,20 @@ impl JourneyPage {
         nodes.start > 0 || self.from.log > 0 || end.node < outlined.records.len()
     }
 
+    /// This page of a journey of which it [leaves](Self::leaves_some) nothing, unless its records
+    /// are too large.
+    pub(crate) fn with_all(
+        &self,
+        read: &impl JourneyReader,
+        outlined: JourneyOutline,
+        snapshot: JourneySnapshot,
+    ) -> Result<Journey, ReadError> {
+        Ok(self.with_early_end(outlined.into_page(read)?, snapshot))
+    }
+
     /// This page of a journey, its records as a whole. It ends after so many nodes, or before the
-    /// node whose logs are too many for one page; a node that has more than a page of them by
-    /// itself goes on where the next page begins.
+    /// node whose records are too many or too large for one page; a node that has more than a page
+    /// of them by itself goes on where the next page begins.
     pub(crate) fn of_cached(
         &self,
         read: &impl JourneyReader,
@@ -151,7 +162,22 @@ impl JourneyPage {
         if let Some(first) = records.first_mut() {
             first.logs.drain(..self.from.log.min(first.logs.len()));
         }
-        filled(read, journey, records, |record_id| log_bodies.get(&record_id).cloned())
+        let page = filled(read, journey, records, |record_id| log_bodies.get(&record_id).cloned())?;
+        Ok(self.with_early_end(page, snapshot))
+    }
+
+    /// Gives a page that has ended because of its bytes the cursor behind its last record.
+    fn with_early_end(
+        &self,
+        (mut journey, end): (Journey, Option<PageEnd>),
+        snapshot: JourneySnapshot,
+    ) -> Journey {
+        if let Some(PageEnd { node, log }) = end {
+            let earlier_logs = if node == 0 { self.from.log } else { 0 };
+            let end = NodePosition { node: self.from.node + node, log: earlier_logs + log };
+            journey.next_cursor = Some(cursor::of_node(end, snapshot));
+        }
+        journey
     }
 
     /// The nodes of this page, and where the next one begins.
@@ -178,8 +204,8 @@ impl JourneyPage {
 mod tests {
     use std::sync::Arc;
 
-    use needle_storage::RecordPlace;
-    use needle_storage::model::{Record, UnixNanos};
+    use needle_storage::model::UnixNanos;
+    use needle_storage::{PlacedRecords, RecordPlace};
 
     use super::*;
     use crate::stitch::test_records::{Shop, checkout, options, trace};
@@ -285,18 +311,10 @@ mod tests {
             self.0.by_ids(terms, known, whole_max, take)
         }
 
-        fn records_at(
-            &self,
-            _places: &[RecordPlace],
-        ) -> Result<(Vec<Record>, Coverage), ReadError> {
-            Ok((
-                Vec::new(),
-                Coverage {
-                    shards_searched: 0,
-                    failures: vec!["shard a: checksum".to_owned()],
-                    covered: None,
-                },
-            ))
+        fn records_at(&self, places: &[RecordPlace]) -> Result<PlacedRecords, ReadError> {
+            let failures = vec!["shard a: checksum".to_owned()];
+            let coverage = Coverage { failures, ..Coverage::default() };
+            Ok(PlacedRecords { records: Vec::new(), places: places.len(), coverage })
         }
     }
 

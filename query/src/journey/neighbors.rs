@@ -35,6 +35,8 @@ pub(crate) trait NeighborReader: SearchReader + Sized {
     fn reusable(&self, question: &str, predicate: &Predicate) -> ReusableResults<'_>;
     /// The same reader for the snapshot from which such a result is computed.
     fn on_snapshot(&self, snapshot: Snapshot) -> Self;
+    /// The same reader for an entry of a list or of a sample, which has fewer records at most.
+    fn for_list(self) -> Self;
     fn is_cancelled(&self) -> bool;
 }
 

@@ -58,6 +58,46 @@ pub(crate) fn to_row(order: Order, cursor: &str) -> Result<RowPosition, QueryErr
     Ok(RowPosition { place: to_record(order, record)?, rows: Some(rows as usize) })
 }
 
+/// The end of a page of sorted rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SortedPosition {
+    /// The record of the last row.
+    pub(crate) place: (UnixNanos, RecordId),
+    /// How many earlier rows that record has.
+    pub(crate) repeats: usize,
+    /// The number of all rows so far.
+    pub(crate) rows: usize,
+}
+
+impl SortedPosition {
+    /// The position behind the rows of some records.
+    pub(crate) fn behind(places: &[(UnixNanos, RecordId)]) -> Option<SortedPosition> {
+        let (place, earlier) = places.split_last()?;
+        let repeats = earlier.iter().filter(|other| *other == place).count();
+        Some(SortedPosition { place: *place, repeats, rows: places.len() })
+    }
+}
+
+/// The cursor behind the last sorted row of a page.
+pub(crate) fn of_sorted(order: Order, position: SortedPosition) -> String {
+    let SortedPosition { place, repeats, rows } = position;
+    format!("s{rows}.{}", of_row(order, RowPosition { place, rows: Some(repeats) }))
+}
+
+/// Decodes a cursor of [`of_sorted`].
+pub(crate) fn to_sorted(order: Order, cursor: &str) -> Result<SortedPosition, QueryError> {
+    let Some((rows, row)) = cursor.strip_prefix('s').and_then(|rest| rest.split_once('.')) else {
+        return Err(QueryError::Parameter(
+            "this cursor is not for records after `sort`: leave it out, and raise `limit`"
+                .to_owned(),
+        ));
+    };
+    let rows = number(rows, 10).and_then(|rows| u32::try_from(rows).ok());
+    let rows = rows.ok_or_else(|| unreadable(cursor))? as usize;
+    let RowPosition { place, rows: repeats } = to_row(order, row)?;
+    Ok(SortedPosition { place, repeats: repeats.unwrap_or(0), rows })
+}
+
 fn letter(order: Order) -> char {
     match order {
         Order::Ascending => 'a',

@@ -41,7 +41,7 @@ pub enum TailEvent {
     },
     /// Some records were skipped, because the client was too slow or resumed too late.
     Gap {
-        /// Number of skipped records, matching or not; 0 if the backfill could not search some.
+        /// Number of skipped records, matching or not; 0 if the backfill lacks some.
         skipped: u64,
         /// The cursor to resume after the gap.
         cursor: RecordId,

@@ -10,11 +10,12 @@ pub(crate) mod id_prefix;
 pub(crate) mod latency;
 pub(crate) mod patterns;
 pub(crate) mod query_ids;
+pub(crate) mod samples;
 pub(crate) mod skipped;
 pub(crate) mod usage;
 pub(crate) mod warnings;
 
-use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::model::{Record, RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{CoveredTime, FoundRecords, ReadError, Search, Snapshot};
 
@@ -67,7 +68,9 @@ pub(crate) fn before(
                 earlier.coverage.failures.push(failure);
             }
         }
-        if !more || !has_later || earlier.records.len() >= limit {
+        let bytes = || earlier.records.iter().map(Record::page_bytes).sum::<usize>();
+        let is_full = || earlier.records.len() >= limit || bytes() > snapshot.page_bytes_max() / 2;
+        if !more || !has_later || is_full() {
             earlier.more = more || earlier.records.len() > limit;
             earlier.records.truncate(limit);
             return Ok(earlier);

@@ -193,6 +193,8 @@ impl<F: TailSource> TailDispatcher<F> {
                 subscriptions.iter().map(|subscriptions| &subscriptions.predicate).collect();
             self.source.accepted_between(from, until, &predicates)?
         };
+        // A round of large records ends early.
+        let until = until.min(found.next);
         let gap = (!found.coverage.failures.is_empty()).then_some(from);
         let mut shared = self.shared.lock();
         shared.next = until;

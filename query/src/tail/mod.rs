@@ -38,14 +38,14 @@ pub(crate) trait TailSource: Send + Sync + 'static {
     fn deletion_epoch(&self) -> u64;
     /// At least the number of matches from `from` on; none if counting takes too long.
     fn count_from(&self, from: RecordId, predicate: &Predicate) -> Option<u64>;
-    /// The matches that were accepted from `from` on.
+    /// The first matches that were accepted from `from` on.
     fn accepted_from(
         &self,
         from: RecordId,
         predicate: &Predicate,
         limit: usize,
     ) -> Result<RecordsSince, ReadError>;
-    /// The matches of several predicates that were accepted between two records.
+    /// The first matches of several predicates that were accepted between two records.
     fn accepted_between(
         &self,
         from: RecordId,

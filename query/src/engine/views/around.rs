@@ -49,12 +49,10 @@ fn around(
     request: &ContextRequest,
 ) -> Result<Option<ContextAnswer>, QueryError> {
     let (record_id, time) = (RecordId(request.record_id), request.time);
-    let search = |predicate, ascending, after, limit| {
-        let search = Search { predicate, start: None, end: None, ascending, after, limit };
-        context.snapshot.search(&search, &context.cancelled())
-    };
-    let itself = Predicate::Among(Arc::new([(record_id, time)].into_iter().collect()));
-    let mut found = search(itself, true, None, 1)?;
+    let predicate = Predicate::Among(Arc::new([(record_id, time)].into_iter().collect()));
+    let itself =
+        Search { predicate, start: None, end: None, ascending: true, after: None, limit: 1 };
+    let mut found = context.snapshot.search(&itself, &context.cancelled())?;
     let Some(record) = found.records.pop().filter(|record| record.common().time == time) else {
         let reasons = found.coverage.failures;
         let unread =
@@ -79,12 +77,24 @@ fn around(
         filter = Predicate::And(vec![filter, within.predicate().clone()]);
     }
 
+    // All records share one page. So that a client gets on, it has at least one beside this one.
+    let page_bytes_max = context.snapshot.page_bytes_max();
+    let wanted = usize::from(request.before > 0) + usize::from(request.after > 0);
+    let side_bytes_max = page_bytes_max.saturating_sub(record.page_bytes()) / wanted.max(1);
+    let sides = context.snapshot.with_smaller_pages(side_bytes_max);
+    let (mut bytes, mut has_others) = (record.page_bytes(), false);
     let mut side = |ascending, count: usize| -> Result<_, QueryError> {
-        let mut page = search(filter.clone(), ascending, Some((time, record_id)), count.max(1))?;
+        let (predicate, after, limit) = (filter.clone(), Some((time, record_id)), count.max(1));
+        let search = Search { predicate, start: None, end: None, ascending, after, limit };
+        let page = sides.search(&search, &context.cancelled())?;
         found.coverage.include(page.coverage);
-        let more = page.more || page.records.len() > count;
-        page.records.truncate(count);
-        Ok((page.records, more))
+        let own_bytes: usize = page.records.iter().map(Record::page_bytes).sum();
+        if count == 0 || (has_others && bytes + own_bytes > page_bytes_max) {
+            return Ok((Vec::new(), page.more || !page.records.is_empty()));
+        }
+        (bytes, has_others) = (bytes + own_bytes, has_others || !page.records.is_empty());
+        context.snapshot.hold_records(bytes)?;
+        Ok((page.records, page.more))
     };
     let (mut before, more_before) = side(false, request.before)?;
     let (after, more_after) = side(true, request.after)?;

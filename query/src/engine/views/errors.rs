@@ -38,6 +38,7 @@ use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, IS_ERROR, Occurrence, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
 use crate::search::patterns::templates::templates;
+use crate::search::samples::SampleReader;
 
 /// The memory for the request of an error, while the groups are compared.
 const REQUEST_BYTES: usize = 80;
@@ -353,15 +354,21 @@ fn newest_records(
     groups: &[Group],
 ) -> Result<HashMap<RecordId, Record>, QueryError> {
     let row = |it: &Occurrence| DerivedRow { record_id: it.id, time: it.time, fields: Vec::new() };
-    let mut rows = Vec::from_iter(groups.iter().flat_map(|group| &group.tally.newest).map(row));
-    rows.dedup();
-    let (mut records, mut rest) = (HashMap::new(), rows.as_slice());
-    while !rest.is_empty() {
-        let (found, taken) = context.snapshot.records_of_rows(rest, &context.cancelled())?;
-        context.report.add_failures(found.coverage.failures);
-        records.extend(found.records.into_iter().map(|record| (record.common().record_id, record)));
-        rest = &rest[taken.max(1)..];
-    }
+    // The first of a group is its example. The others only name journeys.
+    let firsts = groups.iter().filter_map(|group| group.tally.newest.first());
+    let others = groups.iter().flat_map(|group| group.tally.newest.iter().skip(1));
+    let (cancelled, mut records) = (context.cancelled(), HashMap::new());
+    let samples = SampleReader::new(&context.snapshot, &cancelled);
+    let mut read = |mut rows: Vec<DerivedRow>| {
+        rows.dedup();
+        let (found, coverage) = samples.read_rows(&rows)?;
+        context.report.add_failures(coverage.failures);
+        records.extend(found.into_iter().map(|record| (record.common().record_id, record)));
+        Ok::<(), QueryError>(())
+    };
+    read(firsts.map(row).collect())?;
+    context.report.add_notes(samples.notes());
+    read(others.map(row).collect())?;
     Ok(records)
 }
 

@@ -13,7 +13,8 @@ use crate::language::{Query, quoted_text};
 use crate::limits::{ACROSS_RECORDS_MAX, COLUMNS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::row::RowMaker;
-use crate::response::{JourneysAnswer, Scope, SearchAnswer};
+use crate::response::{JourneysAnswer, Remark, RemarkKind, Scope, SearchAnswer};
+use crate::search::samples::SampleReader;
 
 impl QueryEngine {
     /// The answer, and the values that each of its records has under some names.
@@ -43,6 +44,8 @@ impl QueryEngine {
             context.fields_of(&[], &names)?;
             let mut answer = answer.clone();
             let mut fields = vec![Attributes::new(); answer.journeys.len()];
+            let cancelled = context.cancelled();
+            let samples = SampleReader::new(&context.snapshot, &cancelled);
             for name in names.clone() {
                 let present =
                     Query::parse(&format!("{}:*", quoted_text(name.trim_matches('"'))))?.filter;
@@ -52,13 +55,14 @@ impl QueryEngine {
                     let found = context.snapshot.search(&search, &context.cancelled())?;
                     answer.completeness.include(completeness(&found.coverage));
                     owners.extend(found.records.first().map(|_| index));
-                    records.extend(found.records);
+                    samples.add(&mut records, found.records)?;
                 }
                 for (owner, value) in owners.into_iter().zip(context.fields_of(&records, &[name])?)
                 {
                     fields[owner].extend(value);
                 }
             }
+            add_warnings(&mut answer, samples.notes());
             Ok((answer, fields))
         })
         .await
@@ -80,15 +84,25 @@ impl QueryEngine {
             let limit = if query.has_steps() { ACROSS_RECORDS_MAX } else { 1 };
             let filter = context.unreported().select(&query, start, end)?.filter;
             let mut answer = answer.clone();
+            let cancelled = context.cancelled();
+            let samples = SampleReader::new(&context.snapshot, &cancelled);
             for journey in &mut answer.journeys {
                 let search = first_records(journey, filter.clone(), limit);
                 let found = context.snapshot.search(&search, &context.cancelled())?;
-                journey.matched = found.records.iter().find_map(|record| rows.reasons(record));
+                let row = found.records.iter().find_map(|record| rows.reasons(record));
+                journey.matched = row.map(|row| samples.fit_row(row)).transpose()?;
             }
+            add_warnings(&mut answer, samples.notes());
             Ok(answer)
         })
         .await
     }
+}
+
+fn add_warnings(answer: &mut JourneysAnswer, mut notes: Vec<String>) {
+    notes.retain(|note| !answer.notes.contains(note));
+    answer.remarks.extend(notes.iter().map(|note| Remark::new(RemarkKind::Warning, note)));
+    answer.notes.extend(notes);
 }
 
 impl QueryContext {

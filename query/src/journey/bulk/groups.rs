@@ -273,9 +273,9 @@ pub(super) fn judge(
         }
         let is_hub = match is_weak(id) {
             _ if state.is_trace => false,
-            true => {
-                joins_nothing(id, |terms, known, take| read.reader.by_ids(terms, known, 0, take))?
-            }
+            true => joins_nothing(id, &read.reader.limit(), |terms, known, take| {
+                read.reader.by_ids(terms, known, 0, take)
+            })?,
             false => beside.len() > HUB_IDS_MAX,
         };
         verdicts.insert(id.clone(), is_hub);

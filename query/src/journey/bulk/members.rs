@@ -29,6 +29,8 @@ pub(crate) struct BulkJourney {
     /// From its first record to the end of its last one.
     pub(crate) extent: (UnixNanos, UnixNanos),
     pub(crate) lacks_parents: bool,
+    /// Whether it is too large for all its headers. If it is stitched, it loses the other members.
+    pub(super) is_cut: bool,
     pub(crate) unserved: Option<Unserved>,
     /// Its nodes in pre-order, if they are wanted.
     pub(crate) nodes: Vec<TreeNode>,
@@ -80,6 +82,18 @@ impl BulkJourney {
         (journey, has_equal_ids)
     }
 
+    /// Adds those of some records that it lacks because it is too large.
+    fn add_omitted(&mut self, records: Vec<JourneyMember>) {
+        let mut known = RecordBits::default();
+        if !records.is_empty() {
+            self.members.iter().for_each(|member| _ = known.insert(member.record_id));
+        }
+        for record in records.into_iter().filter(|record| known.insert(record.record_id)) {
+            self.extent = widen(self.extent, (record.time, record.time));
+            self.members.push(record);
+        }
+    }
+
     /// Keeps the headers of the records, and marks the spans that were received again.
     pub(super) fn set_headers(
         &mut self,
@@ -87,6 +101,7 @@ impl BulkJourney {
         mut collected: CollectedRecords,
     ) -> Result<(), ReadError> {
         read_copies(read.reader, &mut collected)?;
+        self.is_cut = collected.omitted.is_some();
         collected.cut.first().into_iter().for_each(|limit| read.note_limit(limit));
         let failures = collected.failures.clone();
         read.cover(Coverage {
@@ -156,13 +171,15 @@ pub(super) struct OddGroup<'a, R> {
     by_term: HashMap<IdTerm, Vec<usize>, ahash::RandomState>,
 }
 
-/// The records that an opening id leads to, and the seeds that have this opening id.
-type Opened = (CollectedRecords, Vec<(UnixNanos, RecordId)>);
+/// The records that an opening id leads to, and those that have this opening id.
+type Opened = (CollectedRecords, Vec<JourneyMember>);
 
 /// Opening ids that lead to the same journey.
 #[derive(Default)]
 struct SameJourney {
     seeds: Vec<(UnixNanos, RecordId)>,
+    /// If it is too large for all its headers, the records that have one of the opening ids.
+    openers: Vec<JourneyMember>,
     /// The newest seed and its opening id.
     newest: ((UnixNanos, RecordId), String),
     collected: Option<CollectedRecords>,
@@ -201,24 +218,30 @@ impl<'a, R: BulkReader> OddGroup<'a, R> {
         let mut digests: BTreeMap<String, u128> = openings.map(|id| (id, 0)).collect();
         let (mut journeys, mut kept) = (BTreeMap::<u128, SameJourney>::new(), 0);
         for (opening, digest) in &mut digests {
-            let (collected, own_seeds) = self.open(opening, seeds)?;
+            let (collected, openers) = self.open(opening, seeds)?;
+            let own_seeds = openers.iter().filter(|member| member.is_seed);
+            let own_seeds = Vec::from_iter(own_seeds.map(|seed| (seed.time, seed.record_id)));
             *digest = digest_of(opening, &collected);
             let Some(newest) = own_seeds.iter().max().copied() else { continue };
             let same = journeys.entry(*digest).or_default();
             same.newest = std::mem::take(&mut same.newest).max((newest, opening.clone()));
+            if collected.omitted.is_some() {
+                same.openers.extend(openers);
+            }
             if same.seeds.is_empty() && kept < BULK_CHUNK_RECORDS {
                 kept += collected.spans.len() + collected.logs.len();
                 same.collected = Some(collected);
             }
             same.seeds.extend(own_seeds);
         }
-        for (digest, SameJourney { seeds: own_seeds, newest: (_, opening), collected }) in journeys
-        {
+        for (digest, same) in journeys {
+            let SameJourney { seeds: own_seeds, openers, newest: (_, opening), collected } = same;
             let collected = match collected {
                 Some(collected) => collected,
                 None => self.open(&opening, seeds)?.0,
             };
             let mut journey = journey_of(&collected, own_seeds);
+            journey.add_omitted(openers);
             if !digests.contains_key(&journey.id) {
                 let of_first = digest_of(&journey.id, &self.open(&journey.id, seeds)?.0);
                 digests.insert(journey.id.clone(), of_first);
@@ -235,40 +258,51 @@ impl<'a, R: BulkReader> OddGroup<'a, R> {
 
     fn open(&self, opening: &str, seeds: &RecordBits) -> Result<Opened, ReadError> {
         self.read.check()?;
-        let mut own_seeds = Vec::new();
+        let (mut openers, mut met) = (Vec::new(), RecordBits::default());
         let is_hub = |id: &CanonicalId| self.verdicts.get(id) == Some(&true);
-        let collected = collect_beside(opening, &is_hub, |terms, known, take| {
-            let mut given = RecordBits::default();
-            let mut give = |record: Record, place| {
-                let (time, record_id) = (record.common().time, record.common().record_id);
-                if known.has(record_id) || !given.insert(record_id) {
-                    return;
-                }
-                if seeds.contains(record_id) && opening_id(&record).is_some_and(|id| id == opening)
-                {
-                    own_seeds.push((time, record_id));
-                }
-                take(record, place);
-            };
-            let mut others = Vec::new();
-            // Spans that link to a journey are not part of it.
-            for term in terms.iter().filter(|term| !term.is_of_link()) {
-                let Some(found) = self.by_term.get(term) else {
-                    others.push(term.clone());
-                    continue;
+        let collected =
+            collect_beside(opening, &is_hub, &self.read.reader.limit(), |terms, known, take| {
+                let mut given = RecordBits::default();
+                let mut give = |record: Record, place| {
+                    let (time, record_id) = (record.common().time, record.common().record_id);
+                    if known.has(record_id) || !given.insert(record_id) {
+                        return;
+                    }
+                    // The search of a large journey gives records twice.
+                    if opening_id(&record).is_some_and(|id| id == opening) && met.insert(record_id)
+                    {
+                        let (is_seed, is_span) =
+                            (seeds.contains(record_id), matches!(record, Record::Span(_)));
+                        openers.push(JourneyMember {
+                            record_id,
+                            time,
+                            node: 0,
+                            is_seed,
+                            is_span,
+                            is_copy: false,
+                        });
+                    }
+                    take(record, place);
                 };
-                for (record, place) in found.iter().map(|at| &self.outlines[*at]) {
-                    if !known.has(record.common().record_id) {
-                        give(record.clone(), Some(*place));
+                let mut others = Vec::new();
+                // Spans that link to a journey are not part of it.
+                for term in terms.iter().filter(|term| !term.is_of_link()) {
+                    let Some(found) = self.by_term.get(term) else {
+                        others.push(term.clone());
+                        continue;
+                    };
+                    for (record, place) in found.iter().map(|at| &self.outlines[*at]) {
+                        if !known.has(record.common().record_id) {
+                            give(record.clone(), Some(*place));
+                        }
                     }
                 }
-            }
-            if others.is_empty() {
-                return Ok(Coverage::default());
-            }
-            self.read.reader.by_ids(&others, known, 0, &mut give)
-        })?;
-        Ok((collected, own_seeds))
+                if others.is_empty() {
+                    return Ok(Coverage::default());
+                }
+                self.read.reader.by_ids(&others, known, 0, &mut give)
+            })?;
+        Ok((collected, openers))
     }
 }
 

@@ -9,7 +9,8 @@
 //! 3. [`groups`] divides the records that it found into groups that no id joins.
 //! 4. [`members`] turns a plain group into a journey. For any other group it runs the search of a
 //!    single journey, over outlines in memory.
-//! 5. [`trees`] stitches the journeys, if trees are wanted and [`named_tree`] does not suffice.
+//! 5. [`trees`] stitches the journeys, if trees are wanted and [`named_tree`] does not suffice. The
+//!    tree of a journey that is too large has only its earliest records.
 //!
 //! A caller that only counts journeys asks [`by_ids`] first, and takes these steps for the rest.
 
@@ -31,12 +32,12 @@ mod unserved;
 use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
-use needle_storage::model::{Record, RecordId, UnixNanos, column};
+use needle_storage::model::{CanonicalId, Record, RecordId, UnixNanos, column};
 use needle_storage::predicate::{Predicate, RecordSet};
 use needle_storage::{ColumnScan, Coverage, ReadError, RecordPlace};
 
 use crate::limits::BULK_CHUNK_RECORDS;
-use crate::stitch::{CollectedRecords, RecordBits, SourceInterner};
+use crate::stitch::{CollectedRecords, RecordBits, SourceInterner, collect_beside};
 pub(crate) use by_ids::JourneysById;
 use groups::{Group, Groups, Verdicts};
 pub(crate) use members::{BulkJourney, opening_id, spelling_of};
@@ -121,6 +122,8 @@ pub(crate) fn journeys_from<E: From<ReadError>>(
 enum Unresolved {
     /// With the headers that are read so far, if it needs any.
     Plain(Box<BulkJourney>, Option<Box<CollectedRecords>>),
+    /// A plain one that needs headers, of which not all may fit into memory.
+    Large(Box<BulkJourney>),
     Odd(Vec<(Record, RecordPlace)>),
 }
 
@@ -136,6 +139,7 @@ fn resolve<E: From<ReadError>>(
     let has_trees = matches!(detail, Detail::Shape(_) | Detail::OwnTree(_) | Detail::Tree(_));
     let is_selective = has_trees && !matches!(trees_with, Predicate::All);
     let matching = is_selective.then(|| matching(read, groups, trees_with)).transpose()?;
+    let limit = read.reader.limit();
     for (at, group) in groups.iter().enumerate() {
         let needs_outlines = if group.is_plain {
             let (mut journey, may_have_copies) = BulkJourney::of_plain(*group, seeds);
@@ -152,6 +156,10 @@ fn resolve<E: From<ReadError>>(
                 }
                 Detail::OwnTree(_) | Detail::Tree(_) => true,
             };
+            if needs_headers && !limit.surely_fits(group.len()) {
+                all.push(Unresolved::Large(Box::new(journey)));
+                continue;
+            }
             all.push(Unresolved::Plain(Box::new(journey), needs_headers.then(Box::default)));
             needs_headers
         } else {
@@ -163,7 +171,7 @@ fn resolve<E: From<ReadError>>(
     let mut sources = SourceInterner::default();
     read.outlines(places, |at, record, place| match &mut all[at] {
         Unresolved::Plain(_, Some(collected)) => collected.add(record, place, &mut sources),
-        Unresolved::Plain(_, None) => {}
+        Unresolved::Plain(_, None) | Unresolved::Large(_) => {}
         Unresolved::Odd(outlines) => outlines.push((record, place)),
     })?;
     for (group, unresolved) in groups.iter().zip(all) {
@@ -173,6 +181,15 @@ fn resolve<E: From<ReadError>>(
                     collected.hubs = hubs_of(*group);
                     journey.set_headers(read, *collected)?;
                 }
+                take(*journey)?;
+            }
+            Unresolved::Large(mut journey) => {
+                let is_hub = |id: &CanonicalId| verdicts.get(id) == Some(&true);
+                let collected =
+                    collect_beside(&journey.opening, &is_hub, &limit, |terms, known, take| {
+                        read.reader.by_ids(terms, known, 0, take)
+                    })?;
+                journey.set_headers(read, collected)?;
                 take(*journey)?;
             }
             Unresolved::Odd(outlines) => {
@@ -231,7 +248,7 @@ impl<E: From<ReadError>> Output<'_, E> {
         if let Some(stitcher) = &mut self.stitcher {
             stitcher.stitch(read, &mut journeys)?;
         }
-        journeys.retain(|journey| journey.members.iter().any(|member| member.is_seed));
+        journeys.retain(|it| it.is_cut || it.members.iter().any(|member| member.is_seed));
         if journeys.is_empty() { Ok(()) } else { (self.visit)(journeys) }
     }
 }

@@ -82,7 +82,8 @@ impl JourneySample {
                 continue;
             }
             let variant = (&id, options.inferred, options.corrected);
-            let compute = |snapshot| Stitched::read(&read.on_snapshot(snapshot), &id, options);
+            let compute =
+                |snapshot| Stitched::read(&read.on_snapshot(snapshot).for_list(), &id, options);
             let stitched =
                 known.get_or_compute(variant, |_| true, compute, &|| read.is_cancelled())?;
             if let Some(journey) = &stitched.journey {

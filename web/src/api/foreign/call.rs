@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use needle_query::model::{Record, Tenant, TraceId, UnixNanos};
 use needle_query::{
     AggregateRequest, Completeness, CompletenessState, KnownKeys, Order, Query, QueryEngine,
-    QueryError, SampleTimes, SearchRequest, Table,
+    QueryError, SampleTimes, SearchRequest, Table, TraceDetail, TraceView,
 };
 
 use crate::api::v1::parameters::{CurrentTenant, boolean, number};
@@ -190,6 +190,14 @@ impl Call {
                 return Ok((warnings, !is_last));
             }
         }
+    }
+
+    /// The journey of an id as one trace, with the memory for its response.
+    pub(in crate::api) async fn trace(&self, id: &str) -> Result<TraceView, ApiError> {
+        let view = self.engine.trace_view(&self.tenant, id, TraceDetail::Whole).await?;
+        let view = view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?;
+        self.engine.hold_response(&self.tenant, view.response_bytes()).await;
+        Ok(view)
     }
 
     /// The traces with the newest matching spans, and why some may be missing.

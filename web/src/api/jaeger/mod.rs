@@ -131,10 +131,8 @@ fn refuse_raw(call: &Call) -> Result<(), ApiError> {
 
 async fn trace(call: Call, is_v3: bool) -> Answer {
     refuse_raw(&call)?;
-    let id = call.required("id")?;
-    let view = call.engine.trace_view(&call.tenant, id).await?;
-    shown(vec![view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?], Vec::new(), is_v3)
-        .await
+    let view = call.trace(call.required("id")?).await?;
+    shown(vec![view], Vec::new(), is_v3).await
 }
 
 async fn search(call: Call, is_v3: bool) -> Answer {

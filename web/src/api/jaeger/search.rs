@@ -2,7 +2,7 @@
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use needle_query::model::UnixNanos;
-use needle_query::{LogQl, Query, TraceView, attribute_condition, quoted_text};
+use needle_query::{LogQl, Query, TraceDetail, TraceView, attribute_condition, quoted_text};
 use serde_json::{Map, Value};
 
 use crate::api::foreign::{ANSWER_SPANS_MAX, Call};
@@ -48,6 +48,7 @@ pub(super) async fn traces(
 ) -> Result<(Vec<TraceView>, Vec<String>), ApiError> {
     let (mut ids, mut warnings) =
         (Vec::from_iter(call.all("traceID").map(str::to_owned)), Vec::new());
+    let engine = if ids.is_empty() { call.engine.for_journey_list() } else { call.engine.clone() };
     if ids.is_empty() {
         let end = point(call, names.times[1])?.unwrap_or(UnixNanos::now());
         let start =
@@ -60,22 +61,31 @@ pub(super) async fn traces(
         (found, warnings) = call.newest_traces(query, range, limit).await?;
         ids.extend(found.iter().map(ToString::to_string));
     }
-    let views = Vec::from_iter(ids.iter().map(|id| call.engine.trace_view(&call.tenant, id)));
+    let views = Vec::from_iter(
+        ids.iter().map(|id| engine.trace_view(&call.tenant, id, TraceDetail::Whole)),
+    );
     let mut views = futures::stream::iter(views).buffered(JOURNEYS_AT_ONCE);
-    let (mut found, mut spans) = (Vec::new(), 0);
-    for id in &ids {
-        if spans >= ANSWER_SPANS_MAX {
-            warnings.push(format!("these are the first {spans} spans: ask for fewer traces"));
+    let (mut found, mut spans, mut bytes) = (Vec::<TraceView>::new(), 0, 0);
+    let bytes_max = engine.response_bytes_max();
+    for (at, id) in ids.iter().enumerate() {
+        if spans >= ANSWER_SPANS_MAX || bytes >= bytes_max {
+            let warning = format!("these are the first {spans} spans: ask for fewer traces");
+            found.last_mut().into_iter().for_each(|last| last.mark_cut(warning.clone()));
+            warnings.push(warning);
             break;
         }
         match views.try_next().await?.flatten() {
-            Some(view) => {
-                spans += view.spans.len();
+            Some(mut view) => {
+                // A very large trace leaves room for those after it.
+                view.truncate((bytes_max - bytes) / (ids.len() - at).min(2));
+                (spans, bytes) = (spans + view.spans.len(), bytes + view.response_bytes());
                 found.push(view);
             }
             None => warnings.push(format!("trace not found: {id}")),
         }
     }
+    drop(views);
+    engine.hold_response(&call.tenant, bytes).await;
     Ok((found, warnings))
 }
 

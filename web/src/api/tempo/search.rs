@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use needle_query::model::{Span, SpanId, StatusCode, TraceId, Value};
-use needle_query::{AttributeScope, SpanAttribute, TraceView};
+use needle_query::{AttributeScope, SpanAttribute, TraceDetail, TraceView};
 use serde_json::{Value as Json, json};
 
 use super::range;
@@ -32,11 +32,13 @@ pub(super) async fn search(call: Call) -> Answer {
         );
     }
     let (limit, per_set) = (call.limit("limit", TRACES)?, call.limit("spss", SPANS_PER_SET)?);
-    let (traces, warnings) = SpanSets::of(&call, (&query, &keys), per_set).newest(limit).await?;
+    let (traces, mut warnings) =
+        SpanSets::of(&call, (&query, &keys), per_set).newest(limit).await?;
+    let engine = call.engine.for_journey_list();
     let shown = |(id, matches): (TraceId, Matches)| {
-        let (call, query) = (&call, &query);
+        let (call, query, engine) = (&call, &query, &engine);
         async move {
-            let view = call.engine.trace_view(&call.tenant, &id.to_string()).await?;
+            let view = engine.trace_view(&call.tenant, &id.to_string(), TraceDetail::Shape).await?;
             Ok::<_, needle_query::QueryError>(
                 view.map(|view| Found::of(&view, matches, query.shown())),
             )
@@ -46,6 +48,7 @@ pub(super) async fn search(call: Call) -> Answer {
     let found: Vec<Option<Found>> =
         futures::stream::iter(shown).buffered(JOURNEYS_AT_ONCE).try_collect().await?;
     let mut found = Vec::from_iter(found.into_iter().flatten());
+    warnings.extend(found.iter().any(|it| it.is_cut).then(|| "a trace is too large".to_owned()));
     found.sort_by_key(|trace| std::cmp::Reverse(trace.start_ns));
     Ok(response::json(move || json!({"traces": described(found), "metrics": jobs(&warnings)}))
         .await)
@@ -77,6 +80,8 @@ fn refuse_bare_tags(call: &Call) -> Result<(), ApiError> {
 struct Found {
     start_ns: u64,
     summary: Json,
+    /// Whether the summary lacks spans, because the trace is too large.
+    is_cut: bool,
     sets: Vec<SpanSet<ShownSpan>>,
 }
 
@@ -122,7 +127,7 @@ impl Found {
             matched,
             spans: spans.iter().map(show).collect(),
         });
-        Found { start_ns, summary, sets: sets.collect() }
+        Found { start_ns, summary, is_cut: view.is_cut, sets: sets.collect() }
     }
 }
 

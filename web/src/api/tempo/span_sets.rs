@@ -40,6 +40,8 @@ pub(super) struct SpanSets<'c> {
     spans_per_set: usize,
     /// The spans that the answer still has room for.
     room: usize,
+    /// The same in bytes.
+    room_bytes: usize,
     traces: Vec<(TraceId, Matches)>,
     warnings: Vec<String>,
 }
@@ -51,7 +53,8 @@ impl<'c> SpanSets<'c> {
         spans_per_set: usize,
     ) -> SpanSets<'c> {
         let (traces, warnings) = Default::default();
-        SpanSets { call, query, spans_per_set, room: ANSWER_SPANS_MAX, traces, warnings }
+        let (room, room_bytes) = (ANSWER_SPANS_MAX, call.engine.response_bytes_max() / 2);
+        SpanSets { call, query, spans_per_set, room, room_bytes, traces, warnings }
     }
 
     /// At most so many traces, and why some may be missing.
@@ -97,6 +100,7 @@ impl<'c> SpanSets<'c> {
             let (mut matches, mut seen) = (HashMap::<TraceId, Matches>::new(), HashSet::new());
             let take = |records: Vec<Record>| {
                 for record in records {
+                    let bytes = record.size_bytes();
                     let (Some(id), Record::Span(span)) = (record.common().trace_id, record) else {
                         continue;
                     };
@@ -114,7 +118,8 @@ impl<'c> SpanSets<'c> {
                     let set = sets.entry(key).or_insert(empty);
                     set.matched += 1;
                     if set.spans.len() < self.spans_per_set && self.room > 0 {
-                        self.room -= 1;
+                        self.room_bytes = self.room_bytes.saturating_sub(bytes);
+                        self.room = if self.room_bytes == 0 { 0 } else { self.room - 1 };
                         set.spans.push(*span);
                     }
                 }

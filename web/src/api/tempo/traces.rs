@@ -29,8 +29,7 @@ struct TraceResponse {
 pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
     refuse_selection(&call)?;
     let id = call.required("id")?;
-    let view = call.engine.trace_view(&call.tenant, id).await?;
-    let view = view.ok_or_else(|| ApiError::UnknownId { id: id.to_owned() })?;
+    let view = call.trace(id).await?;
     let (is_partial, message) = (!view.warnings.is_empty(), view.warnings.join("; "));
     if call.header("accept").contains(PROTOBUF) {
         let body = response::blocking(move || match otlp::traces_data(&view.spans) {

@@ -41,7 +41,8 @@ pub(crate) struct TailParameters {
 /// late, or because they could not be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(crate) struct TailGap {
-    /// Number of skipped records, matching or not; 0 if the backfill could not search some.
+    /// Number of skipped records, matching or not; 0 if the backfill lacks some, because they could
+    /// not be searched or are too large.
     skipped: u64,
 }
 
