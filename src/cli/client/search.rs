@@ -26,7 +26,7 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    /// Whether a step decides the order. Such records have one page.
+    /// Whether a step decides the order. Such records have one page, unless they are too large.
     pub(crate) fn is_sorted(&self) -> bool {
         needle_query::Query::parse(&self.query).is_ok_and(|query| query.sorts())
     }

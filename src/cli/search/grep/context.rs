@@ -30,6 +30,8 @@ pub(crate) struct Extent {
 struct Around {
     before: Vec<Box<RawValue>>,
     after: Vec<Box<RawValue>>,
+    more_before: bool,
+    more_after: bool,
     #[serde(deserialize_with = "lenient")]
     sources: Vec<RecordSource>,
     #[serde(deserialize_with = "lenient")]
@@ -46,6 +48,12 @@ struct Line {
 
 /// Consecutive records of one source.
 type Window = Vec<Line>;
+
+/// The records before a match, or those after it.
+struct Side {
+    lines: Window,
+    has_more: bool,
+}
 
 /// Prints every match with its context. Overlapping windows of one source are merged; `--`
 /// separates windows.
@@ -92,7 +100,7 @@ fn window(
 ) -> anyhow::Result<(Vec<Line>, Option<String>)> {
     let Extent { before, after, .. } = *extent;
     let mut source: Option<RecordSource> = None;
-    let mut ask = |at: &Line, before: usize, after: usize| -> anyhow::Result<[Window; 2]> {
+    let mut ask = |at: &Line, before: usize, after: usize| -> anyhow::Result<[Side; 2]> {
         let mut parameters = vec![
             ("record_id", at.key.clone()),
             ("time", at.time.to_string()),
@@ -105,24 +113,25 @@ fn window(
         let around: Around = client.ask_any_version("/api/v1/context", &mut parameters)?;
         completeness.include(around.completeness);
         source = source.take().or(around.sources.into_iter().next());
-        Ok([context_lines(around.before)?, context_lines(around.after)?])
+        let before = Side { lines: context_lines(around.before)?, has_more: around.more_before };
+        Ok([before, Side { lines: context_lines(around.after)?, has_more: around.more_after }])
     };
     let own = Line { raw, time: hit.timestamp, key: hit.key(), hit: true };
     let [mut earlier, mut later] = ask(&own, before, after)?;
-    // A side is complete if it has all that was asked for, or if its last page was not full.
-    let mut asked = PAGE_RECORDS_MAX;
-    while earlier.len() == asked && asked < before {
-        let [page, _] = ask(&earlier[0], before - asked, 0)?;
-        earlier.splice(..0, page);
-        asked += PAGE_RECORDS_MAX;
+
+    // A page may end early. If it asks for one side only, it has at least one readable record.
+    while earlier.has_more && earlier.lines.len() < before {
+        let [page, _] =
+            ask(earlier.lines.first().unwrap_or(&own), before - earlier.lines.len(), 0)?;
+        earlier.has_more = page.has_more && !page.lines.is_empty();
+        earlier.lines.splice(..0, page.lines);
     }
-    let mut asked = PAGE_RECORDS_MAX;
-    while later.len() == asked && asked < after {
-        let [_, page] = ask(&later[asked - 1], 0, after - asked)?;
-        later.extend(page);
-        asked += PAGE_RECORDS_MAX;
+    while later.has_more && later.lines.len() < after {
+        let [_, page] = ask(later.lines.last().unwrap_or(&own), 0, after - later.lines.len())?;
+        later.has_more = page.has_more && !page.lines.is_empty();
+        later.lines.extend(page.lines);
     }
-    let lines = earlier.into_iter().chain([own]).chain(later).collect();
+    let lines = earlier.lines.into_iter().chain([own]).chain(later.lines).collect();
     Ok((lines, source.map(|source| source.query)))
 }
 

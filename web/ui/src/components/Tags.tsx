@@ -85,6 +85,18 @@ const STATES = {
   partial: { icon: "broken", className: "text-warn", word: "partial" },
 } as const;
 
+/** Marks a journey in a list of which the server has read only a part. */
+export function PartialMark() {
+  return (
+    <span
+      className="shrink-0 text-xs text-warn"
+      title="This journey has reached a limit. Open it to see what is missing."
+    >
+      partial
+    </span>
+  );
+}
+
 /** What an answer says about itself; anything but "complete" comes with its reasons. */
 export function CompletenessNote({ completeness }: { completeness: Completeness }) {
   const state = STATES[completeness.state] ?? STATES.partial;

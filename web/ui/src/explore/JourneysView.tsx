@@ -4,7 +4,7 @@ import { useMemo } from "react";
 import type { JourneyKind, JourneysSort, JourneySummary } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
-import { CompletenessNote, ServiceName } from "../components/Tags";
+import { CompletenessNote, PartialMark, ServiceName } from "../components/Tags";
 import { DataTable, type Column } from "../design/DataTable";
 import { LoadingRows } from "../design/Loading";
 import { Meter } from "../design/Meter";
@@ -169,6 +169,7 @@ function RequestCell({ row }: { row: JourneySummary }) {
         <JourneyLink id={row.id} className="row-link min-w-0 truncate font-medium">
           <DataLine text={name || service || "Journey"} />
         </JourneyLink>
+        {row.partial && <PartialMark />}
         {service && (
           <ServiceName name={service} className="max-w-[40%] shrink-0 text-xs text-muted" />
         )}
@@ -228,6 +229,7 @@ function NarrowRow({ row, fields }: { row: JourneySummary; fields: readonly stri
         <JourneyLink id={row.id} className="row-link min-w-0 flex-1 truncate font-medium">
           <DataLine text={name || service || "Journey"} />
         </JourneyLink>
+        {row.partial && <PartialMark />}
         <span className="text-sm tabular-nums">{formatDuration(row.duration_ns)}</span>
       </div>
       <div className="flex gap-2 text-xs text-muted">

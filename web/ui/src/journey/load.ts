@@ -96,6 +96,8 @@ function headOf(answer: JourneyHead): JourneyHead {
 const NEIGHBOURS = 16;
 const NEIGHBOURS_LOGS_MAX = 1_000;
 const PAGES_KEPT = 24;
+/** Further logs of a node are not loaded. The panel says how many it has. */
+const NODE_LOGS_MAX = 20_000;
 
 /** One node of a large journey with its records; the latest pages are kept. */
 export class NodeSource {
@@ -116,20 +118,42 @@ export class NodeSource {
     const logs = model.logsTotal
       .subarray(first, first + NEIGHBOURS)
       .reduce((sum, count) => sum + count, 0);
-    const page = await (logs <= NEIGHBOURS_LOGS_MAX
-      ? this.page(first, NEIGHBOURS)
-      : this.page(place, 1));
-    const found = page.nodes.find((node) => node.node_id === model.ids[place]);
-    if (found) return found;
+    const id = model.ids[place];
+    const isWanted = (node: JourneyNode) => node.node_id === id;
+    const near = logs <= NEIGHBOURS_LOGS_MAX ? await this.page(first, NEIGHBOURS) : undefined;
+    // A page of large records ends early.
+    const isBehind = !near || (near.nodes.length < NEIGHBOURS && !near.nodes.some(isWanted));
+    const page = isBehind ? await this.page(place, 1) : near;
+    const found = page.nodes.find(isWanted);
+    if (found) return page.nodes.at(-1) === found ? this.withLaterLogs(found, page) : found;
     this.pages.clear();
     throw new Error("The journey has changed since it was loaded: load it again.");
   }
 
+  /** Adds the logs of the last node of a page that are on the next pages. */
+  private async withLaterLogs(node: JourneyNode, page: Journey): Promise<JourneyNode> {
+    const nodes = [node];
+    const wanted = Math.min(node.logs_total ?? 0, NODE_LOGS_MAX);
+    let cursor = page.next_cursor;
+    while (cursor && (nodes[0]?.logs?.length ?? 0) < wanted) {
+      const next = await this.pageAt(cursor, 1);
+      const [same] = next.nodes;
+      if (same?.node_id !== node.node_id) break;
+      addNode(nodes, same);
+      cursor = next.next_cursor;
+    }
+    return nodes[0] ?? node;
+  }
+
   private page(first: number, limit: number): Promise<Journey> {
-    const key = `${first} ${limit}`;
+    return this.pageAt(`n${first}${this.suffix}`, limit);
+  }
+
+  private pageAt(cursor: string, limit: number): Promise<Journey> {
+    const key = `${cursor} ${limit}`;
     const known = this.pages.get(key);
     if (known) return known;
-    const asked = journey({ ...this.p, cursor: `n${first}${this.suffix}`, limit });
+    const asked = journey({ ...this.p, cursor, limit });
     asked.catch(() => this.pages.delete(key));
     this.pages.set(key, asked);
     for (const oldest of this.pages.keys()) {

@@ -3,6 +3,7 @@
 import { journeys, type JourneySummary, type Scoped } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
+import { PartialMark } from "../components/Tags";
 import { condition } from "../query/edit";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
@@ -45,6 +46,7 @@ function Example({ request }: { request: JourneySummary }) {
       <span className="flex gap-3 text-xs whitespace-nowrap text-muted tabular-nums">
         <TimeCell time={request.start} zone={zone} />
         <span>{formatDuration(request.duration_ns)}</span>
+        {request.partial && <PartialMark />}
       </span>
     </li>
   );

@@ -5,7 +5,7 @@ import type { ReactNode } from "react";
 import { journeys, search, type JourneySummary, type LogOrSpan, type Scoped } from "../api";
 import { DataLine } from "../components/Data";
 import { JourneyLink } from "../components/JourneyLink";
-import { ServiceName } from "../components/Tags";
+import { PartialMark, ServiceName } from "../components/Tags";
 import { Failure } from "../design/Notice";
 import { useOneTabStop } from "../design/useOneTabStop";
 import { errorText } from "../journey/summary";
@@ -70,6 +70,7 @@ function FailedRequest({ request }: { request: JourneySummary }) {
         <DataLine text={(error && errorText(error)) || root} />
       </JourneyLink>
       <Origin service={error?.service ?? services[0] ?? ""} time={start}>
+        {request.partial && <PartialMark />}
         <span className="w-14 text-right">{formatDuration(request.duration_ns)}</span>
       </Origin>
     </li>
