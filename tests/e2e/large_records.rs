@@ -1,0 +1,176 @@
+//! Tests that every page ends by bytes, and that no record is lost or repeated because of that.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Server, json_lines, stdout_of};
+
+const ID: &str = "7f3a9c1e5b2d";
+const RECORDS: u64 = 60;
+/// Under this limit a page has about 2.7 MB, and a large line counts for 0.6 MB.
+const LIMIT: &str = "--memory-limit=128MiB";
+const LARGE_BYTES: usize = 300_000;
+const RESPONSE_BYTES_MAX: usize = 5 << 20;
+
+/// The lines of one request. Two of three are large errors, each with a pattern of its own.
+fn line(n: u64) -> Value {
+    let word = String::from_iter([n / 26, n % 26].map(|it| char::from(b'a' + it as u8)));
+    let (level, bytes) = if n.is_multiple_of(3) { ("info", 10) } else { ("error", LARGE_BYTES) };
+    json!({"time": 1_767_323_045 + n, "service": format!("shop-{word}"), "request_id": ID, "n": n,
+        "level": level, "host": "web-1", "msg": format!("{word} failed"), "dump": "x".repeat(bytes)})
+}
+
+/// Runs a check on records in memory and in a shard, and then on records in shards.
+fn in_each_state(check: impl Fn(&Server)) {
+    let server = Server::start_with(&[LIMIT]);
+    for n in 0..RECORDS {
+        server.send_lines(&[line(n)]);
+        if n % 8 == 7 {
+            server.flush();
+        }
+    }
+    check(&server);
+    server.flush();
+    check(&server);
+}
+
+/// All pages of a route, of which none is too large.
+fn pages(server: &Server, path: &str, parameters: &[(&str, &str)]) -> Vec<Value> {
+    let (mut pages, mut cursor) = (Vec::new(), None::<String>);
+    loop {
+        let own = cursor.iter().map(|cursor| ("cursor", cursor.as_str()));
+        let answer = server.get(path, &Vec::from_iter(parameters.iter().copied().chain(own)));
+        assert!(answer.text().len() < RESPONSE_BYTES_MAX, "{path} {parameters:?}");
+        let page = answer.expect(200);
+        cursor = page["next_cursor"].as_str().map(str::to_owned);
+        pages.push(page);
+        if cursor.is_none() {
+            return pages;
+        }
+    }
+}
+
+fn items<'v>(values: &'v [Value], key: &str) -> Vec<&'v Value> {
+    values.iter().flat_map(|value| value[key].as_array().unwrap()).collect()
+}
+
+fn numbers<'v>(records: impl IntoIterator<Item = &'v Value>) -> Vec<u64> {
+    records.into_iter().map(|record| record["attributes"]["n"].as_u64().unwrap()).collect()
+}
+
+fn all() -> Vec<u64> {
+    (0..RECORDS).collect()
+}
+
+#[test]
+fn the_pages_of_a_search_have_each_record_once() {
+    in_each_state(|server| {
+        for (q, order, is_ascending) in [
+            ("*", "asc", true),
+            ("*", "desc", false),
+            ("* | set m = n + 1", "asc", true),
+            ("* | set m = n + 1", "desc", false),
+            ("* | sort n", "desc", true),
+        ] {
+            let parameters = [("q", q), ("order", order), ("rows", "true")];
+            let mut found =
+                numbers(items(&pages(server, "/api/v1/search", &parameters), "records"));
+            if !is_ascending {
+                found.reverse();
+            }
+            assert_eq!(found, all(), "{q} {order}");
+        }
+    });
+}
+
+#[test]
+fn the_pages_of_a_journey_and_its_file_have_each_record_once() {
+    in_each_state(|server| {
+        let pages = pages(server, &format!("/api/v1/journey/{ID}"), &[]);
+        let nodes = Vec::from_iter(items(&pages, "nodes").into_iter().cloned());
+        let mut found = numbers(items(&nodes, "logs"));
+        found.sort_unstable();
+        assert_eq!(found, all());
+
+        let file = server.get(&format!("/api/v1/journey/{ID}/export"), &[("format", "otlp")]);
+        assert_eq!(file.text().matches("timeUnixNano").count() as u64, RECORDS);
+        let page = server.get(&format!("/api/v1/journey/{ID}/export"), &[]).text();
+        assert!(page.contains("too large for one page"));
+    });
+}
+
+#[test]
+fn the_logs_of_one_node_go_on_over_pages() {
+    let server = Server::start_with(&[LIMIT]);
+    for n in 0..20 {
+        server.send_lines(&[json!({"time": 1_767_323_045, "service": "shop", "request_id": ID,
+            "n": n, "msg": "x".repeat(LARGE_BYTES)})]);
+    }
+    let pages = pages(&server, &format!("/api/v1/journey/{ID}"), &[]);
+    let nodes = Vec::from_iter(items(&pages, "nodes").into_iter().cloned());
+    assert!(nodes.len() > 1 && nodes.iter().all(|node| node["node_id"] == nodes[0]["node_id"]));
+    assert_eq!(numbers(items(&nodes, "logs")), Vec::from_iter(0..20));
+}
+
+#[test]
+fn the_command_line_follows_pages_that_end_early() {
+    in_each_state(|server| {
+        let printed = |arguments: &[&str]| {
+            let output = server.cli(&[arguments, &["--since=2020", "--json"]].concat());
+            numbers(&json_lines(&stdout_of(&output)))
+        };
+        assert_eq!(printed(&["grep", "*"]), all());
+        assert_eq!(printed(&["grep", "* | sort n"]), all());
+        assert_eq!(printed(&["grep", "n:31", "-C", "25"]), Vec::from_iter(6..=56));
+    });
+}
+
+#[test]
+fn a_tail_that_resumes_gets_each_record_once() {
+    in_each_state(|server| {
+        let response = ureq::get(format!("{}/api/v1/tail?cursor=0", server.url())).call().unwrap();
+        let reader = std::io::BufReader::new(response.into_body().into_reader());
+        let lines = std::io::BufRead::lines(reader).map(Result::unwrap);
+        let events =
+            lines.filter_map(|line| serde_json::from_str(line.strip_prefix("data: ")?).ok());
+        assert_eq!(numbers(&Vec::from_iter(events.take(RECORDS as usize))), all());
+    });
+}
+
+#[test]
+fn answers_without_pages_say_what_they_leave_out() {
+    in_each_state(|server| {
+        let range = [("start", "2026-01-01T00:00:00Z"), ("end", "2026-01-03T00:00:00Z")];
+        let errors = pages(server, "/api/v1/errors", &range);
+        assert_eq!(items(&errors, "groups").len(), 40);
+        assert!(errors[0]["notes"].to_string().contains("shortened"));
+        let patterns = pages(server, "/api/v1/patterns", &range);
+        assert!(patterns[0]["notes"].to_string().contains("shortened"));
+
+        let parameters = [&range[..], &[("query", r#"{service_name=~"shop.*"}"#)]].concat();
+        let lines = pages(server, "/loki/api/v1/query_range", &parameters);
+        assert!(lines[0]["warnings"].to_string().contains("page_bytes_max"));
+        for path in ["/tempo/api/traces", "/jaeger/api/v3/traces"] {
+            let trace = server.get(&format!("{path}/{ID}"), &[]);
+            assert!(trace.status == 200 && trace.text().contains("needle.partial"), "{path}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs Linux"]
+fn a_record_of_the_largest_size_comes_back_within_the_memory_limit() {
+    let server = Server::start_with(&["--memory-limit=512MiB"]);
+    let message = "x".repeat((16 << 20) - 200);
+    for n in 0..3 {
+        server.send_lines(&[json!({"service": "shop", "request_id": ID, "n": n, "msg": message})]);
+        server.flush();
+    }
+    let page = server.get("/api/v1/search", &[("rows", "true")]).expect(200);
+    assert!(page["records"][0]["body"] == message && page["next_cursor"].is_string());
+    assert_eq!(page["records"].as_array().unwrap().len(), 1);
+    let journey = server.journey(ID);
+    assert!(
+        journey["nodes"][0]["logs"][0]["body"] == message && journey["next_cursor"].is_string()
+    );
+    assert!(server.process().memory_bytes_most() < 512 << 20);
+}
