@@ -88,9 +88,12 @@ pub const STATUS: Convention = Convention::of(
         "status",
     ],
 );
-/// How a call of gRPC or a task of Celery ended.
-pub const OUTCOME: Convention =
-    Convention::of(&["rpc.response.status_code", "rpc.grpc.status_code"], &["celery.state"]);
+/// How a call of gRPC or a task of Celery ended. Envoy and Brave write `grpc.status_code`, and the
+/// loggers of go-grpc-middleware `grpc.code`.
+pub const OUTCOME: Convention = Convention::of(
+    &["rpc.status_code", "rpc.response.status_code", "rpc.grpc.status_code"],
+    &["grpc.status_code", "grpc.code", "celery.state"],
+);
 
 /// The process that sent a record, or else the narrowest place in which it runs.
 pub const INSTANCE: Convention = Convention::of(
@@ -221,6 +224,7 @@ pub const KUBERNETES: [KubernetesName; 5] = [
 /// The other side of a call. A URL stands for its host, and `peer.hostname` is OpenTracing's.
 pub const PEER: Convention = Convention::of(
     &[
+        "server.service.name",
         "service.peer.name",
         "peer.service",
         "server.address",
@@ -237,7 +241,8 @@ pub const PEER: Convention = Convention::of(
     &[],
 );
 /// The name of the service that a span calls.
-pub const CALLED_SERVICE: Convention = Convention::of(&["service.peer.name", "peer.service"], &[]);
+pub const CALLED_SERVICE: Convention =
+    Convention::of(&["server.service.name", "service.peer.name", "peer.service"], &[]);
 /// The host that a span calls. `peer.hostname` is OpenTracing's.
 pub const SERVER: Convention = Convention::of(
     &["server.address", "net.peer.name", "http.host", "network.peer.address", "net.peer.ip"],
@@ -253,7 +258,8 @@ pub const DATABASE: Convention = Convention::of(&["db.namespace", "db.name"], &[
 /// The product behind a database or a cache.
 pub const DATABASE_SYSTEM: Convention = Convention::of(&["db.system.name", "db.system"], &[]);
 /// The product behind a queue.
-pub const MESSAGING_SYSTEM: Convention = Convention::of(&["messaging.system"], &[]);
+pub const MESSAGING_SYSTEM: Convention =
+    Convention::of(&["messaging.system.name", "messaging.system"], &[]);
 /// The statement that a database runs.
 pub const STATEMENT: Convention = Convention::of(&["db.query.text", "db.statement"], &[]);
 /// The verb and the tables of a statement.
@@ -385,7 +391,7 @@ pub fn keys_for_durations() -> impl Iterator<Item = &'static str> {
 }
 
 /// The current and the old keys of one attribute. A query for one of them also finds the others.
-pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
+pub const SAME_ATTRIBUTE: [&[&str]; 35] = [
     METHOD.standard,
     STATUS.standard,
     URL.standard,
@@ -407,7 +413,8 @@ pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
     DATABASE_OPERATION.standard,
     COLLECTION.standard,
     &["rpc.system.name", "rpc.system"],
-    &["rpc.response.status_code", "rpc.grpc.status_code"],
+    OUTCOME.standard,
+    MESSAGING_SYSTEM.standard,
     &["messaging.operation.name", "messaging.operation"],
     &[
         "messaging.consumer.group.name",
@@ -426,15 +433,20 @@ pub const SAME_ATTRIBUTE: [&[&str]; 34] = [
     &["scope.version", "otel.scope.version", "otel.library.version"],
 ];
 
-/// Lists the fields for each part of an error: type, stack trace, message, reason, operation and
-/// status code. The first with a value counts.
-pub fn error_fields() -> [Vec<&'static str>; 6] {
+/// The number of the parts of an error.
+pub const ERROR_PARTS: usize = 8;
+
+/// Lists the fields for each part of an error: type, stack trace, message, reason, operation, label,
+/// status code and outcome. The first with a value counts.
+pub fn error_fields() -> [Vec<&'static str>; ERROR_PARTS] {
     [
         EXCEPTION_TYPE.keys().collect(),
         STACK_TRACE.keys().collect(),
         vec![super::MESSAGE_KEY, "message", "status_message"],
         EXCEPTION_MESSAGE.keys().collect(),
         vec!["span.name"],
-        vec!["status_code"],
+        vec!["needle.label"],
+        vec!["status_code", "attr.status"],
+        OUTCOME.standard[..1].iter().chain(OUTCOME.others).copied().collect(),
     ]
 }

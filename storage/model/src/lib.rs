@@ -9,6 +9,7 @@ mod coverage;
 mod dictionary_builder;
 mod escapes;
 mod excluded_records;
+pub mod failure;
 pub mod field_stats;
 pub mod id_terms;
 mod ids;

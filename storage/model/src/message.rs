@@ -12,12 +12,16 @@
 //! | `\8,11`, `\24,` | the same, with the escapes of JSON decoded |
 //! | `=not paid` | this text |
 //!
+//! An event may have no body, such as an exception of OpenTelemetry's Java agent. Its message is
+//! its `exception.message`, or else its name.
+//!
 //! The logs of shard format 6 and before have no place. The [line reader](set_line_reader) of
 //! ingest finds their message each time that a query asks for it.
 
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
+use crate::conventions::EXCEPTION_MESSAGE;
 use crate::escapes::unescape;
 
 /// The place of a message that is the body.
@@ -68,6 +72,15 @@ pub(crate) fn of<'t>(body: &'t str, place: Option<&'t str>) -> Cow<'t, str> {
         Some(place) => inner(body, place).unwrap_or(Cow::Borrowed(body)),
         None => LINE_READER.get().map_or(Cow::Borrowed(body), |read| read(body)),
     }
+}
+
+/// Returns the message of a log without a body. `attribute` reads the text under a key.
+pub(crate) fn without_body<'t>(
+    attribute: impl FnOnce(&str) -> Option<Cow<'t, str>>,
+    event_name: Option<&'t str>,
+) -> Option<Cow<'t, str>> {
+    let texts = [attribute(EXCEPTION_MESSAGE.standard[0]), event_name.map(Cow::Borrowed)];
+    texts.into_iter().flatten().find(|text| !text.is_empty())
 }
 
 /// Returns the message at a place, unless it is the body.

@@ -92,6 +92,15 @@ pub struct Log {
 impl Log {
     /// What people read of it.
     pub fn message(&self) -> Option<Cow<'_, str>> {
+        if self.body.as_ref().is_none_or(|body| body.as_str() == Some("")) {
+            let text = |key: &str| {
+                let (_, value) = self.common.attributes.iter().find(|(name, _)| name == key)?;
+                value.as_str().map(Cow::Borrowed)
+            };
+            let empty = self.body.as_ref().map(|_| Cow::Borrowed(""));
+            return message::without_body(text, self.event_name.as_deref()).or(empty);
+        }
+
         let place = self.message_place.as_deref();
         Some(match self.body.as_ref()? {
             Value::String(body) => message::of(body, place),

@@ -12,7 +12,7 @@ pub(super) fn attribute<'a>(
 }
 
 /// The attribute of a row with this key.
-pub(super) fn attribute_of<'a>(
+pub(crate) fn attribute_of<'a>(
     key: &str,
     view: &RecordsView<'a>,
     row: usize,
@@ -26,14 +26,14 @@ pub(super) fn attribute_of<'a>(
 }
 
 /// Attributes of the rows of one view, found as [`attribute`] finds them.
-pub(super) struct AttributeReader<'q, 'v> {
+pub(crate) struct AttributeReader<'q, 'v> {
     view: &'q RecordsView<'v>,
     /// For each key its separate columns.
     keys: Vec<(&'q str, Vec<AttributeColumn<'v>>)>,
 }
 
 impl<'q, 'v> AttributeReader<'q, 'v> {
-    pub(super) fn new(
+    pub(crate) fn new(
         keys: impl IntoIterator<Item = &'q str>,
         view: &'q RecordsView<'v>,
     ) -> AttributeReader<'q, 'v> {
@@ -44,7 +44,7 @@ impl<'q, 'v> AttributeReader<'q, 'v> {
     }
 
     /// The value of the first key that a row has.
-    pub(super) fn get(&self, row: usize) -> Option<ColumnValue<'v>> {
+    pub(crate) fn get(&self, row: usize) -> Option<ColumnValue<'v>> {
         let has_others = self.view.may_have_other_attributes();
         self.keys.iter().find_map(|(key, columns)| {
             let own = columns.iter().find_map(|column| column.get(row));

@@ -10,6 +10,7 @@ use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::conventions::EXCEPTION_KEYS;
+use crate::failure::FailureReader;
 use crate::labels::LabelSourceReader;
 use crate::{
     CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, SENDER_KEY, Severity, Signal, SpanKind,
@@ -42,6 +43,7 @@ pub fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool 
         Predicate::HasResource => has_resource(view, row),
         Predicate::IsRoot => view.signal == Signal::Spans && view.parent_span_id(row).is_none(),
         Predicate::HasException => has_exception(view, row),
+        Predicate::HasFailedResponse => FailureReader::new(view).response(row).is_some(),
         Predicate::IsRequest { .. } => false,
         Predicate::Among(records) => records.contains(view.record_id(row)),
     }

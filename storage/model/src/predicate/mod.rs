@@ -43,6 +43,7 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 use crate::conventions::duration_keys;
+use crate::failure::FailedResponse;
 use crate::field_stats::FieldCounts;
 use crate::id_terms::IdMatcher;
 use crate::labels::Derived;
@@ -52,6 +53,7 @@ use crate::{
     terms_of_word,
 };
 
+pub(crate) use attributes::{AttributeReader, attribute_of};
 pub use durations::{DurationReader, stated_duration};
 use evaluate::{form_holds, severity_number_holds, word_holds};
 pub use evaluate::{holds, resource_test_holds};
@@ -123,6 +125,8 @@ pub enum Predicate {
         /// Only requests that failed.
         failed: bool,
     },
+    /// The record states a [response that has failed](crate::failure).
+    HasFailedResponse,
 }
 
 impl Predicate {
@@ -261,6 +265,12 @@ impl Predicate {
                 if let [_] = any.as_slice() { any.remove(0) } else { Predicate::Or(any) }
             }
             Predicate::IsRequest { .. } => Predicate::NOTHING,
+            Predicate::HasFailedResponse if !fields.more => {
+                match FailedResponse::candidates().simplify_for(fields) {
+                    none if none.is_nothing() => none,
+                    candidates => Predicate::And(vec![candidates, Predicate::HasFailedResponse]),
+                }
+            }
             Predicate::Not(inner) => Predicate::Not(Box::new(inner.simplify_for(fields))),
             Predicate::Field { field: Field::Anywhere(keys), test } => {
                 let place = |field| Predicate::Field { field, test: test.clone() };

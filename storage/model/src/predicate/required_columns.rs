@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::facet::deciding;
 use super::within::places_of;
 use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
-use crate::conventions::{EXCEPTION_KEYS, keys_for_durations};
+use crate::conventions::{EXCEPTION_KEYS, EXCEPTION_MESSAGE, keys_for_durations};
+use crate::failure::FailedResponse;
 use crate::field_stats::FieldCounts;
 use crate::labels::{Derived, label_keys, target_keys};
 use crate::{
@@ -94,6 +95,12 @@ impl RequiredColumns {
     /// Adds columns.
     pub fn with(mut self, names: &[&'static str]) -> RequiredColumns {
         self.names.extend(names);
+        self
+    }
+
+    /// Adds the columns with the messages of logs.
+    pub fn with_messages(mut self) -> RequiredColumns {
+        self.add_field(&Field::Message);
         self
     }
 
@@ -265,6 +272,13 @@ impl RequiredColumns {
             Predicate::HasResource => self.add(&[column::RESOURCE]),
             Predicate::Among(_) => self.add(&[column::RECORD_ID]),
             Predicate::IsRoot => self.add(&[column::PARENT_SPAN_ID]),
+            Predicate::HasFailedResponse => {
+                let methods = Vec::from_iter(FailedResponse::method_keys().map(str::to_owned));
+                self.add_attributes(&Vec::from_iter(
+                    FailedResponse::span_keys().map(str::to_owned),
+                ));
+                self.add_for_logs(|columns| columns.add_attributes(&methods));
+            }
             Predicate::HasException => {
                 self.add(&[column::EVENTS, column::EVENT_NAME]);
                 self.add_attributes(&EXCEPTION_KEYS.map(str::to_owned));
@@ -277,7 +291,12 @@ impl RequiredColumns {
             Field::Time => self.add(&TIME_COLUMNS),
             Field::Service => self.add(&[column::SERVICE_NAME]),
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
-            Field::Body | Field::Message => self.add(&[column::BODY]),
+            Field::Body => self.add(&[column::BODY]),
+            Field::Message => {
+                self.add(&[column::BODY, column::EVENT_NAME]);
+                let key = EXCEPTION_MESSAGE.standard[0].to_owned();
+                self.add_for_logs(|columns| columns.add_attributes(&[key]));
+            }
             Field::AppLine => self.add(&[column::APP_LINE]),
             Field::LineForm => self.add(&[column::LINE_FORM]),
             Field::SeverityText => self.add(&[column::SEVERITY_TEXT]),

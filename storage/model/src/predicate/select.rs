@@ -19,6 +19,7 @@ use super::value_test::text_matches;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource};
 use super::{DurationReader, Field, FieldTest, IdTest, Predicate, TextTest};
+use crate::failure::FailureReader;
 use crate::{ColumnValue, DictionaryView, NumberColumn, RecordsView, ValueKind, attribute_column};
 
 /// The number of rows between two checks whether the query was cancelled.
@@ -136,6 +137,10 @@ impl Selection<'_, '_> {
             Predicate::AnyValue(test) => {
                 let mut search = ValueSearch::new(view);
                 self.retain(rows, |row| search.holds(row, |text| text_matches(test, text)))
+            }
+            Predicate::HasFailedResponse => {
+                let failures = FailureReader::new(view);
+                self.retain(rows, |row| failures.response(row).is_some())
             }
             Predicate::Id(test) => self.select_ids([test], rows),
             _ => self.retain(rows, |row| holds(predicate, view, row)),

@@ -13,6 +13,7 @@ pub use self::columns::{AttributeColumn, DictionaryView};
 pub use self::reader::RecordReader;
 use self::typed_columns::{GeneralColumn, ViewColumns};
 use super::ids::{SpanId, TraceId};
+use super::predicate::attribute_of;
 use super::record::{RecordId, SpanKind, StatusCode};
 use super::schema::Signal;
 use super::severity::Severity;
@@ -312,7 +313,16 @@ impl<'a> RecordsView<'a> {
     /// The [message](crate::message) of a log.
     #[inline]
     pub fn message(&self, row: usize) -> Option<Cow<'a, str>> {
-        Some(crate::message::of(self.body(row)?, self.message_place(row)))
+        let body = self.body(row);
+        if self.signal == Signal::Logs && body.is_none_or(str::is_empty) {
+            let text = |key: &str| match attribute_of(key, self, row)? {
+                ColumnValue::Text(ValueKind::String, text) => Some(Cow::Borrowed(text)),
+                _ => None,
+            };
+            return crate::message::without_body(text, self.event_name(row))
+                .or(body.map(Cow::from));
+        }
+        Some(crate::message::of(body?, self.message_place(row)))
     }
 
     /// The message that ingest has found within the body; none if it is the whole body.

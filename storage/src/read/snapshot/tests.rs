@@ -244,6 +244,7 @@ fn any_single_predicate() -> impl Strategy<Value = Predicate> {
         any_time_comparison(),
         Just(Predicate::IsRoot),
         Just(Predicate::HasException),
+        Just(Predicate::HasFailedResponse),
         Just(Predicate::AnyValue(TextTest::Prefix("a".to_owned()))),
         prop::sample::select(&ID_WORDS[..])
             .prop_map(|word| Predicate::AnyValue(TextTest::Word(word.to_owned()))),

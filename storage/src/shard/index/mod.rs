@@ -29,6 +29,7 @@ use super::row_ranges::RowRanges;
 use super::summary::SUMMARY_FILE;
 use super::word_terms::{LONGER_NUMBERS, is_number, may_be_in_number, truncated};
 use crate::model::conventions::PATH;
+use crate::model::failure::FailedResponse;
 use crate::model::{
     IdHash, IdTerm, ORIGINAL_KEY, Signal, Value, Within, column, terms_of_word, words_lowercase,
 };
@@ -283,6 +284,10 @@ impl ShardIndex {
             Predicate::AnyValue(test) => self.narrow_any_value(test, words),
             Predicate::Id(test) => self.rows_with(test.terms().iter().flat_map(IdTerm::keys)),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
+            Predicate::HasFailedResponse => {
+                let keys = Vec::from_iter(FailedResponse::span_keys().map(str::to_owned));
+                self.rows_with_keys(keys.iter())
+            }
             Predicate::All
             | Predicate::Not(_)
             | Predicate::Signal(_)

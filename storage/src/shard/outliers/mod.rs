@@ -102,6 +102,11 @@ impl OutlierSearch<'_> {
         if condition.excludes_signal(self.signal) {
             return Ok(Some((Vec::new(), true)));
         }
+        if let Predicate::And(all) = condition {
+            // The first part that the tiers narrow has all rows, and the others may drop some.
+            let first = all.iter().find_map(|inner| self.find(inner, services).transpose());
+            return Ok(first.transpose()?.map(|(rows, _)| (rows, false)));
+        }
         let Some(filter) = NumberFilter::of(condition) else { return Ok(None) };
         let Some(range) = self.layout.columns.get(&filter.column) else { return Ok(None) };
         matching_tiers(&(self.read)(range.clone())?, &filter, services)

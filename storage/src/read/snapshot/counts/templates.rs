@@ -84,9 +84,8 @@ impl Snapshot {
         counting: &mut TemplateCollector<'_, TemplateCounts>,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Coverage, ReadError> {
-        let columns = RequiredColumns::of(&counting.wanted.predicate)
-            .with(&TEMPLATE_COLUMNS)
-            .with(&[column::BODY]);
+        let columns =
+            RequiredColumns::of(&counting.wanted.predicate).with(&TEMPLATE_COLUMNS).with_messages();
         let mut batches = 0;
         self.for_each_chunk(derivation, &columns, &mut |rows| {
             self.derive(rows, &columns, cancelled, &mut |batch| {
@@ -151,7 +150,7 @@ impl Snapshot {
             None => None,
         };
         let columns = RequiredColumns::default().with(&PLACE_COLUMNS).with(&TEMPLATE_COLUMNS);
-        let columns = if known.is_some() { columns } else { columns.with(&[column::BODY]) };
+        let columns = if known.is_some() { columns } else { columns.with_messages() };
         let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let mut sink = SourceTemplateCollector::new(counting, *source, known);
         scan.shard(&self.cache, shard, &mut sink, cancelled)?;
@@ -167,7 +166,7 @@ impl Snapshot {
     ) -> Result<Option<Arc<RowTemplates>>, ScanError> {
         let (mut rows, mut few, mut stopped) = (RowTemplates::default(), true, false);
         scan::guarded(&self.cache, shard, &mut |reader| {
-            let columns = RequiredColumns::default().with(&[column::BODY]);
+            let columns = RequiredColumns::default().with_messages();
             let mut template = String::new();
             reader.read(&reader.all(), Projection::Columns(&columns), &mut |view, _| {
                 for row in 0..view.len() {
@@ -353,7 +352,7 @@ impl<'c, 'w, G: Gathered> SourceTemplateCollector<'c, 'w, G> {
         }
     }
 
-    /// The number of the template of a row; none if it has no body.
+    /// The number of the template of a row; none if it has no message.
     fn code(&mut self, view: &RecordsView<'_>, row: usize, number: u32) -> Option<usize> {
         let code = match &self.known {
             Some(known) => known.code(number)?,

@@ -270,6 +270,7 @@ fn weight(condition: &Predicate) -> u8 {
         }
         Predicate::HasResource | Predicate::IsRequest { .. } => 2,
         Predicate::IsRoot | Predicate::HasId(_) | Predicate::Among(_) => 6,
+        Predicate::HasFailedResponse => 4,
         Predicate::HasException => 7,
         Predicate::Text(TextTest::Regex(_) | TextTest::Stars(_)) => 9,
         Predicate::Text(_) => 8,
