@@ -103,7 +103,7 @@ pub struct LatencyBand {
     pub to_ns: i64,
     /// Spans, and logs that state a duration, by bucket of time.
     pub counts: Vec<u64>,
-    /// Those with status or level error, by bucket of time.
+    /// Those that `is:failure` finds, by bucket of time.
     pub errors: Vec<u64>,
 }
 

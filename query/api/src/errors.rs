@@ -16,7 +16,8 @@ pub struct ErrorsAnswer {
     pub groups: Vec<ErrorGroup>,
     /// Number of all groups.
     pub total_groups: usize,
-    /// Number of all errors: the records with `has:error OR has:exception`.
+    /// Number of all errors: the records with `is:failure OR has:exception`, except for a failed
+    /// response of a request that has another error in the same service.
     pub total: u64,
     /// Number of the requests with an error, counted as in a group.
     pub total_requests: u64,
@@ -60,7 +61,7 @@ pub struct ErrorGroup {
     /// Number of errors.
     pub count: u64,
     /// Number of the affected requests: the different journeys of the errors. A background
-    /// journey, such as a job or a poll, is no request.
+    /// journey, such as a job or a poll, is no request. A failed access line without an id is one.
     pub requests: u64,
     /// The `id` of a listed group whose failure causes these errors. The two have the same
     /// requests, or nearly all of these have failed earlier in other groups, most in that one.

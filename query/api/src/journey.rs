@@ -144,8 +144,8 @@ pub struct JourneyService {
     pub spans: usize,
     /// Number of logs.
     pub logs: usize,
-    /// Number of spans with status error, plus logs of severity error and above. In a service
-    /// without spans, each failed access line counts too.
+    /// Number of failed spans, plus logs of severity error and above. In a service without a failed
+    /// span, each log of a failed response counts too.
     pub errors: usize,
     /// The self times of its nodes together, in nanoseconds.
     pub self_time_ns: i64,
@@ -268,11 +268,11 @@ pub struct Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailureSource {
-    /// The service set the status `error`.
+    /// The span has the status `error`, or a failed response.
     Status,
-    /// The service set no status, but logged an error or an exception in the span.
+    /// A log has a failed response, or an error in a step without a status or in a row of logs.
     Log,
-    /// The service set no status, but recorded an exception as a span event.
+    /// A step within a request has no status, but an exception as a span event.
     Event,
     /// A newer server has sent one that this program does not know.
     #[serde(other, skip_serializing)]

@@ -83,6 +83,11 @@ pub struct Record {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub status_message: Option<String>,
+    /// How the response that it states has failed: a status of 5xx, the name of a gRPC code, or
+    /// `no response`. The record is then a failure, whatever its status or level.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub failed_response: Option<String>,
     /// Spans only: the same as `timestamp`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -231,6 +236,7 @@ impl Record {
     fn of_log(log: model::Log) -> Record {
         let label = crate::prompts::prompt_text(&log);
         let short_body = short_body(&log);
+        let failed_response = log.failed_response().map(|it| it.to_string());
         let model::Log {
             severity,
             severity_text,
@@ -251,6 +257,7 @@ impl Record {
             severity_number: (number > 0).then_some(number),
             body: body.map(AnyValue),
             short_body,
+            failed_response,
             label,
             app_line,
             event_name,
@@ -263,6 +270,7 @@ impl Record {
         let source = LabelSource::of_span(&span);
         let label = source.label().filter(|label| *label != span.name).map(String::from);
         let target = source.target().map(|target| target.to_string());
+        let failed_response = span.failed_response().map(|it| it.to_string());
         let model::Span {
             parent_span_id,
             name,
@@ -285,6 +293,7 @@ impl Record {
             span_kind: Some(kind.name()),
             status: Some(status.name()),
             status_message,
+            failed_response,
             start: Some(common.time.into()),
             duration_ns: Some(duration_ns),
             events: Some(events.into_iter().map(Event::from).collect()),

@@ -31,8 +31,6 @@ pub enum RemarkKind {
     Looser,
     /// The query has matches, but only outside of the time range.
     OtherTime,
-    /// `query` finds failed requests that a list of errors leaves out.
-    Failed,
     /// Records match the filter, but none passes the steps.
     Steps,
     /// The time ran out before `query` was tried on all records.

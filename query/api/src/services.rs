@@ -40,7 +40,7 @@ pub struct ServiceSummary {
     pub spans: u64,
     /// Number of logs.
     pub logs: u64,
-    /// Number of spans with status error, plus logs of severity error and above.
+    /// Number of failed spans and logs: the records that `is:failure` finds.
     pub errors: u64,
     /// Records per second.
     pub rate: f64,
@@ -156,7 +156,7 @@ pub struct GraphNode {
     pub spans: u64,
     /// Number of logs.
     pub logs: u64,
-    /// Number of spans with status error, plus logs of severity error and above.
+    /// Number of failed spans and logs: the records that `is:failure` finds.
     pub errors: u64,
     /// Whether the service only logs, so that calls to it are inferred.
     pub inferred: bool,
@@ -195,8 +195,7 @@ pub struct GraphEdge {
     pub callee: String,
     /// Number of calls. Inferred calls are counted only in the journeys of `inferred_from`.
     pub calls: u64,
-    /// Number of failed calls: the calling or the called span has status error, or a log of the
-    /// callee is an error.
+    /// Number of failed calls: the span of the caller or the request of the callee has failed.
     pub errors: u64,
     /// Median duration in nanoseconds, as measured by the caller. For messages, and without a span
     /// of the caller, it is the duration of the callee.

@@ -107,7 +107,7 @@ pub struct Cause {
     /// The affected requests of the time range, without those that usually have the symptom. A
     /// silence has none.
     pub requests: u64,
-    /// Those of them that have failed.
+    /// Those of them that have failed in the service with the error, or in one of its callers.
     pub failed_requests: u64,
     /// The time that they have lost together, in nanoseconds.
     pub lost_ns: i64,

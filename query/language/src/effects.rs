@@ -104,7 +104,7 @@ impl Query {
         Err(self.error(
             position.min().unwrap_or(0),
             "is:request and is:failed need the stored records of a time range: search for them, or \
-             use kind:server, status>=500 or has:error",
+             use kind:server or is:failure",
         ))
     }
 

@@ -29,6 +29,7 @@ pub(super) fn described(predicate: &Predicate) -> String {
         Predicate::HasResource => "resource".to_owned(),
         Predicate::Among(records) => format!("among {records:?}"),
         Predicate::IsRequest { failed } => if *failed { "failed" } else { "request" }.to_owned(),
+        Predicate::HasFailedResponse => "failed response".to_owned(),
         Predicate::IsRoot => "root".to_owned(),
         Predicate::HasException => "exception".to_owned(),
     }

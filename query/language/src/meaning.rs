@@ -1,5 +1,6 @@
 //! Turns `name:value` into a predicate that tests every place which the name refers to.
 
+use needle_model::failure::{IS_FAILURE, error_predicate};
 use needle_model::origin::is_fallback;
 use needle_model::predicate::{
     Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard, pasted_ids,
@@ -307,7 +308,7 @@ fn has(operand: &Operand) -> Result<Predicate, LanguageError> {
     let text = operand.as_written();
     let predicate = match text {
         "exception" => Predicate::HasException,
-        "error" => any_error(),
+        "error" => error_predicate(),
         // `has:user.id` is `user.id:*`.
         key => match fields::target(key) {
             Target::Has | Target::Is => {
@@ -327,8 +328,9 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
         "root" => Predicate::IsRoot,
         "request" => Predicate::IsRequest { failed: false },
         "failed" => Predicate::IsRequest { failed: true },
+        "failure" => IS_FAILURE.clone(),
         "background" => background_calls(),
-        "error" => any_error(),
+        "error" => error_predicate(),
         "log" => Predicate::Signal(Signal::Logs),
         "span" => Predicate::Signal(Signal::Spans),
         _ => {
@@ -337,7 +339,7 @@ fn is(operand: &Operand) -> Result<Predicate, LanguageError> {
                 shown(text),
                 suggestion(
                     text,
-                    &["root", "request", "failed", "background", "error", "log", "span"]
+                    &["root", "request", "failed", "failure", "background", "error", "log", "span"]
                 )
             );
             return Err(LanguageError::new(operand.position, message));
@@ -357,17 +359,6 @@ pub fn background_calls() -> Predicate {
     Predicate::And(vec![
         Predicate::IsRoot,
         Predicate::Or(calls.into_iter().chain(connects).collect()),
-    ])
-}
-
-/// Failed spans, and logs of severity error or above.
-fn any_error() -> Predicate {
-    let severity =
-        Literal { severity: Some(needle_model::Severity::ERROR), ..Literal::of("error") };
-    let test = FieldTest::Compare(Comparison::GreaterOrEqual, severity);
-    Predicate::Or(vec![
-        Predicate::Field { field: Field::Severity, test },
-        Predicate::compare(Field::Status, Comparison::Equal, "error"),
     ])
 }
 

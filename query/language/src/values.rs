@@ -1,10 +1,11 @@
 //! Parses values: numbers, durations, times, levels, wildcards and regular expressions.
 
+use needle_model::failure::GRPC_CODES;
 use needle_model::predicate::{
     self, Comparison, Field, FieldTest, IdKind, Literal, Predicate, TextTest, Wildcard,
     duration_ns, pasted_ids,
 };
-use needle_model::{Severity, UnixNanos, conventions, ends_with_word, words_lowercase};
+use needle_model::{Severity, UnixNanos, Value, conventions, ends_with_word, words_lowercase};
 use regex::{Regex, RegexBuilder};
 
 use super::error::{LanguageError, nearest, shown, suggestion};
@@ -99,6 +100,7 @@ pub(super) fn field_predicate(
     let wanted = match class_of_status(field, operand)? {
         Some(class) => class,
         None if fields::is_path(field) => on_field(of_path(field_test(field, operand)?)),
+        None if is_grpc_code(field) => in_both_notations(field, field_test(field, operand)?),
         None => in_both_spellings(on_field(field_test(field, operand)?)),
     };
     let wanted = match field.keys() {
@@ -111,6 +113,28 @@ pub(super) fn field_predicate(
         }
         _ => wanted,
     })
+}
+
+/// Whether a field reads the code of a remote call under its current and its old keys.
+fn is_grpc_code(field: &Field) -> bool {
+    let has_key = |keys: &[String], key: &str| keys.iter().any(|own| own == key);
+    field
+        .keys()
+        .is_some_and(|keys| conventions::OUTCOME.standard.iter().all(|it| has_key(keys, it)))
+}
+
+/// Lets a test of a gRPC code pass for its number and for its name. The oldest key has numbers, and
+/// the later ones have names.
+fn in_both_notations(field: &Field, test: FieldTest) -> Predicate {
+    let others = (0..).zip(GRPC_CODES).filter_map(|(number, name)| {
+        let by_number = test.passes(&Value::Int(number));
+        let by_name = test.passes(&Value::String(name.to_owned()));
+        let other = if by_number { name.to_owned() } else { number.to_string() };
+        (by_number != by_name).then(|| Predicate::compare(field.clone(), Comparison::Equal, &other))
+    });
+    let others = Vec::from_iter(others);
+    let own = Predicate::Field { field: field.clone(), test };
+    if others.is_empty() { own } else { Predicate::Or([vec![own], others].concat()) }
 }
 
 /// Whether an attribute is null. The text of null is empty, but null is not equal to any text.

@@ -2,11 +2,13 @@
 //!
 //! An error with a stack trace is named by its type and its innermost frames. Any other error is
 //! named by its type, its operation and the first line of its message, in which numbers, ids and
-//! the like are masked.
+//! the like are masked. The log of a failed response is named by its request and its status.
 
 use std::sync::LazyLock;
 
-use needle_storage::model::conventions::error_fields;
+use needle_storage::model::conventions::{ERROR_PARTS, error_fields};
+use needle_storage::model::failure::{FailedResponse, GRPC_CODES, grpc_code};
+use needle_storage::model::{ColumnValue, Signal, ValueKind};
 use needle_storage::{operation_of, readable, template_of, without_head};
 use regex::Regex;
 
@@ -35,18 +37,32 @@ pub struct ErrorText<'a> {
     message: &'a str,
     /// The text of the error, where the message only says what failed.
     reason: &'a str,
+    /// The name of a span.
     operation: &'a str,
+    label: &'a str,
     status_code: &'a str,
+    /// The code of a remote call.
+    outcome: &'a str,
 }
 
 impl<'a> ErrorText<'a> {
+    /// The number of its parts.
+    pub const PARTS: usize = ERROR_PARTS;
+
     /// The fields of each part. The first with a value counts.
-    pub fn fields() -> [Vec<&'static str>; 6] {
+    pub fn fields() -> [Vec<&'static str>; ERROR_PARTS] {
         error_fields()
     }
 
     /// The parts from the values of [`ErrorText::fields`].
-    pub fn of([kind, stack, message, reason, operation, status_code]: [&'a str; 6]) -> Self {
+    pub fn of(parts: [&'a str; ERROR_PARTS]) -> Self {
+        let [kind, stack, message, reason, operation, label, status_code, outcome] = parts;
+        let thrown = ErrorText::thrown([kind, stack, message, reason]);
+        ErrorText { operation, label, status_code, outcome, ..thrown }
+    }
+
+    /// An error of which only the first four parts are known.
+    pub fn thrown([kind, stack, message, reason]: [&'a str; 4]) -> Self {
         // OpenTracing marks a failed span with `error=true`.
         let reason = if matches!(reason, "true" | "false") || message.contains(reason) {
             ""
@@ -54,7 +70,12 @@ impl<'a> ErrorText<'a> {
             reason
         };
         let (message, reason) = if message.is_empty() { (reason, "") } else { (message, reason) };
-        ErrorText { kind, stack, message, reason, operation, status_code }
+        ErrorText { kind, stack, message, reason, ..ErrorText::default() }
+    }
+
+    /// The name of the span; empty for a log.
+    pub fn operation(&self) -> &'a str {
+        self.operation
     }
 
     /// The text of the group.
@@ -62,12 +83,41 @@ impl<'a> ErrorText<'a> {
         let kind = self.exception_type().unwrap_or_default();
         let pattern = readable(&template_of(&self.summary()));
         let Some(trace) = self.trace() else {
-            let is_only_code = pattern.is_empty() && kind != self.status_code;
-            let code = if is_only_code { self.status_code.to_owned() } else { self.code(&pattern) };
+            if let Some(response) = self.logged_response() {
+                return self.group_of_response(response);
+            }
+
+            let status = self.status();
+            let is_only_code = pattern.is_empty() && kind != status;
+            let code = if is_only_code { status.to_owned() } else { self.code(&pattern) };
             return joined([&operation_of(self.operation), kind, &code, &pattern]);
         };
         let head = if kind.is_empty() { pattern } else { joined([kind, &self.code("")]) };
         [vec![head], trace.frames()].concat().join(FRAME_START)
+    }
+
+    /// The name of the gRPC code unless that is `OK`, or else the HTTP status.
+    fn status(&self) -> &'a str {
+        let code = grpc_code(self.outcome).filter(|code| *code > 0);
+        code.map_or(self.status_code, |code| GRPC_CODES[code])
+    }
+
+    /// The failed response of a log. The label of an access line begins with its method.
+    fn logged_response(&self) -> Option<FailedResponse> {
+        let [status, outcome, label] = [self.status_code, self.outcome, self.label]
+            .map(|text| std::iter::once(ColumnValue::Text(ValueKind::String, text)));
+        FailedResponse::judge(Signal::Logs, status, outcome, label)
+            .filter(|_| self.operation.is_empty())
+    }
+
+    fn group_of_response(&self, response: FailedResponse) -> String {
+        // A message with the method repeats the request, with its size, its client and the like.
+        let method = self.label.split_once(' ').map(|(method, _)| method);
+        let is_request = method.is_some_and(|method| self.message.contains(method));
+        let said = if is_request { first_line(self.reason).to_owned() } else { self.summary() };
+        let status = response.to_string();
+        let kind = self.exception_type().filter(|kind| *kind != status).unwrap_or_default();
+        joined([self.label, kind, &status, &readable(&template_of(&said))])
     }
 
     /// The first lines of the message and of the reason.
@@ -215,19 +265,46 @@ ORA-01017: denied
         assert_eq!(title("TypeError: no x\n    at pay (/app/a.js:3:9)"), "no x");
         assert_eq!(title("not paid\na.GoneException\n\tat a.Pay.run(Pay.java:3)"), "not paid");
         let stack = "ReplyError: full\n    at #decodeSimpleError (/app/decoder.js:429:15)";
-        assert_eq!(ErrorText::of(["SimpleError", stack, "", "full", "", ""]).title(), "full");
+        assert_eq!(ErrorText::thrown(["SimpleError", stack, "", "full"]).title(), "full");
     }
 
     #[test]
     fn a_reason_and_a_status_code_tell_errors_apart() {
         let group = |parts| ErrorText::of(parts).group();
         assert_eq!(
-            group(["", "", "", "true", "GET /v2/cart/1234?x=1", "503"]),
+            group(["", "", "", "true", "GET /v2/cart/1234?x=1", "", "503", ""]),
             "GET /v2/cart/<id>: 503"
         );
         assert_eq!(
-            group(["", "", "request failed", "disk 2 full", "", ""]),
+            group(["", "", "request failed", "disk 2 full", "", "", "", ""]),
             "request failed: disk <num> full"
         );
+        for outcome in ["14", "UNAVAILABLE"] {
+            assert_eq!(
+                group(["", "", "", "", "Charge", "", "200", outcome]),
+                "Charge: UNAVAILABLE"
+            );
+        }
+    }
+
+    #[test]
+    fn the_log_of_a_failed_response_is_named_by_its_request_and_its_status() {
+        for (message, label, status, expected) in [
+            (
+                r#"10.0.0.1 "GET /cart/7" 503 12 "curl""#,
+                "GET /cart/{id}",
+                "503",
+                "GET /cart/{id}: 503",
+            ),
+            ("pool 3 is empty", "GET /cart", "500", "GET /cart: 500: pool <num> is empty"),
+            ("", "GET /cart", "0", "GET /cart: no response"),
+            ("request finished", "", "502", "502: request finished"),
+            ("not allowed", "GET /cart", "403", "not allowed"),
+        ] {
+            assert_eq!(
+                ErrorText::of(["", "", message, "", "", label, status, ""]).group(),
+                expected
+            );
+        }
     }
 }

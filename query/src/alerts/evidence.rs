@@ -92,7 +92,7 @@ pub(super) async fn add(
 /// A record on one line. A log such as `request failed` also gets its error.
 fn sample_line(record: &Record) -> String {
     let line = record_line(record, SAMPLE_BYTES_MAX);
-    let is_logged = matches!(record, Record::Log(_)) && record.is_error();
+    let is_logged = matches!(record, Record::Log(_)) && record.is_failure();
     match is_logged.then(|| RecordError::of(record).reason()).flatten() {
         Some(reason) => one_line(&format!("{line}: {reason}"), SAMPLE_BYTES_MAX),
         None => line,
@@ -177,16 +177,16 @@ impl Candidates {
 /// Errors come first, then warnings, then slow spans. Different messages come before repeats.
 fn worst_first(mut records: Vec<Record>) -> Vec<Record> {
     records.sort_by_key(|record| match record {
-        Record::Span(span) => Reverse((record.is_error(), false, span.duration_ns)),
-        Record::Log(log) => Reverse((record.is_error(), log.severity >= Severity::WARN, 0)),
+        Record::Span(span) => Reverse((record.is_failure(), false, span.duration_ns)),
+        Record::Log(log) => Reverse((record.is_failure(), log.severity >= Severity::WARN, 0)),
     });
     let mut seen = std::collections::HashSet::new();
     let (first, repeated): (Vec<_>, Vec<_>) = records.into_iter().partition(|record| {
         seen.insert(record_message(record).replace(|it: char| it.is_ascii_digit(), ""))
     });
-    let has_error = first.first().is_some_and(Record::is_error);
+    let has_error = first.first().is_some_and(Record::is_failure);
     let all = first.into_iter().chain(repeated);
-    all.filter(|record| record.is_error() || !has_error).collect()
+    all.filter(|record| record.is_failure() || !has_error).collect()
 }
 
 /// The cause that has hurt the requests of most records of a finding. Where ids cannot tell, it is
@@ -196,7 +196,7 @@ fn cause_of<'d>(
     records: &[Record],
     diagnosis: &'d Diagnosis,
 ) -> Option<&'d Cause> {
-    let is_error = !records.is_empty() && records.iter().all(Record::is_error);
+    let is_error = !records.is_empty() && records.iter().all(Record::is_failure);
     let causes = || {
         let all = diagnosis.answer.causes.iter().zip(&diagnosis.effects);
         let fitting = all.filter(|(_, effects)| effects.may_explain_errors || !is_error);

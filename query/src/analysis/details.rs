@@ -5,9 +5,10 @@ use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
 
 use needle_storage::model::conventions::{
-    CUSTOMER, DATABASE_SYSTEM, EXCEPTION_MESSAGE, EXCEPTION_TYPE, HOST, INSTANCE, MACHINE, POD,
-    STACK_TRACE, STATEMENT, STATUS, VERSION, ZONE,
+    CUSTOMER, DATABASE_SYSTEM, EXCEPTION_KEYS, EXCEPTION_MESSAGE, EXCEPTION_TYPE, HOST, INSTANCE,
+    MACHINE, POD, STACK_TRACE, STATEMENT, STATUS, VERSION, ZONE,
 };
+use needle_storage::model::failure::{FailedResponse, FailureReader};
 use needle_storage::model::labels::{LabelSource, LabelSourceReader};
 use needle_storage::model::{
     ColumnValue, Record, RecordId, RecordsView, Severity, Signal, SpanId, SpanKind, StatusCode,
@@ -21,7 +22,7 @@ use crate::response::CulpritKind;
 use crate::stitch::URL_KEYS;
 use crate::stitch::peer_names::authority_of;
 
-pub(super) const COLUMNS: [&str; 11] = [
+pub(super) const COLUMNS: [&str; 12] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
@@ -33,6 +34,7 @@ pub(super) const COLUMNS: [&str; 11] = [
     column::EVENTS,
     column::KIND,
     column::LINKS,
+    column::SPAN_ID,
 ];
 
 /// Request Timeout, Gateway Timeout (RFC 9110) and Too Many Requests (RFC 6585).
@@ -77,6 +79,7 @@ pub(super) static ATTRIBUTES: LazyLock<Vec<&str>> = LazyLock::new(|| {
         ROLES.iter().map(|(key, ..)| *key).chain(others.into_iter().flat_map(|it| it.keys())),
     );
     keys.extend(URL_KEYS);
+    keys.extend(FailedResponse::span_keys().chain(FailedResponse::method_keys()));
     keys.sort_unstable();
     keys.dedup();
     keys
@@ -127,6 +130,7 @@ pub(super) struct DetailReader<'v, 'a> {
     /// What each resource says.
     resources: Vec<Option<Ranked>>,
     sources: LabelSourceReader<'v, 'a>,
+    failures: FailureReader<'v, 'a>,
     statements: HashMap<LabelSource<'a>, Name, ahash::RandomState>,
 }
 
@@ -142,6 +146,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             columns: columns.enumerate().filter(|(_, roles)| !roles.is_empty()).collect(),
             resources: vec![None; view.resource().map_or(0, |texts| texts.texts())],
             sources: LabelSourceReader::new(view),
+            failures: FailureReader::new(view),
             statements: HashMap::default(),
         }
     }
@@ -158,7 +163,7 @@ impl<'v, 'a> DetailReader<'v, 'a> {
         for (roles, value) in own.chain(others) {
             offer(&mut ranked, roles, |key| names.value_of(key, &value.text()));
             if roles.iter().any(|(_, role, _)| *role == Role::Status) {
-                code = code.or(failed_status(value));
+                code = code.or(rejection_status(value));
             }
         }
         let [instance, version, zone, machine, customer] =
@@ -241,7 +246,11 @@ impl<'v, 'a> DetailReader<'v, 'a> {
     ) -> Failure {
         let view = self.view;
         let of_code = code.filter(|_| kind != FailureKind::Logged);
-        let statement = names.of(&of_code.map(|code| format!("HTTP {code}")).unwrap_or_default());
+        let statement = match self.failures.response(row).filter(|_| kind != FailureKind::Logged) {
+            Some(other @ (FailedResponse::Grpc(_) | FailedResponse::Missing)) => other.to_string(),
+            _ => of_code.map(|code| format!("HTTP {code}")).unwrap_or_default(),
+        };
+        let statement = names.of(&statement);
         let mut failure = Failure {
             group: statement,
             statement,
@@ -258,50 +267,73 @@ impl<'v, 'a> DetailReader<'v, 'a> {
             record: (view.record_id(row), view.time(row)),
             is_match: true,
         };
-        if kind == FailureKind::Logged || !matches!(sign, FailureSign::Code(_)) {
+        if kind == FailureKind::Logged
+            || !matches!(sign, FailureSign::Code(_) | FailureSign::Response)
+        {
             add_texts(&mut failure, &view.record(row), names);
         }
         failure
     }
 
     /// The failure by the status of a span or of a response, and the error that it reports beside.
+    /// `rejection` is its status of 4xx.
     fn failures(
         &self,
         row: usize,
         is_match: bool,
-        code: Option<u16>,
+        rejection: Option<u16>,
         names: &mut Names,
     ) -> (Option<Failure>, Option<Failure>) {
         let view = self.view;
+        let (code, response) = match self.failures.response(row) {
+            Some(FailedResponse::Http(status)) => {
+                let code = u16::try_from(status).ok();
+                (code, code.map(FailureSign::Code))
+            }
+            Some(_) => (None, Some(FailureSign::Response)),
+            None => (rejection, None),
+        };
         let mut failure =
             |kind, sign| Failure { is_match, ..self.failure(row, (kind, sign), code, names) };
-        let of_code =
-            code.map(|code| if code < 500 { FailureKind::Rejected } else { FailureKind::Status });
-        let has_error = match view.signal {
-            Signal::Logs => view.severity(row).is_error(),
-            Signal::Spans => view.events_json(row).is_some_and(|it| it.contains("\"exception\"")),
-        };
+        let is_rejected = response.is_none() && rejection.is_some();
         match view.status(row) {
-            Some(StatusCode::ERROR) if of_code != Some(FailureKind::Rejected) => {
+            Some(StatusCode::ERROR) if !is_rejected => {
                 (Some(failure(FailureKind::Status, FailureSign::SpanStatus)), None)
             }
-            Some(StatusCode::OK) => (None, None),
+            Some(StatusCode::OK) if response.is_none() => (None, None),
             _ => {
-                let by_code =
-                    of_code.zip(code).map(|(kind, code)| failure(kind, FailureSign::Code(code)));
-                let sign = match view.signal {
-                    Signal::Spans => has_error.then_some(FailureSign::Exception),
-                    Signal::Logs if has_error => Some(FailureSign::Level),
-                    // pino-http logs a failed request with its `err` at the level info, unless
-                    // `customLogLevel` is set (its README).
-                    Signal::Logs => code
-                        .filter(|code| *code >= 500)
-                        .filter(|_| RecordError::of(&view.record(row)).reason().is_some())
-                        .map(FailureSign::Code),
+                let by_code = match response {
+                    Some(sign) => Some(failure(FailureKind::Status, sign)),
+                    None => code.map(|it| failure(FailureKind::Rejected, FailureSign::Code(it))),
                 };
+                let sign = self.sign_of_error(row, response);
                 (by_code, sign.map(|sign| failure(FailureKind::Logged, sign)))
             }
         }
+    }
+
+    /// What shows an error beside the status. `response` is the sign of a failed response.
+    fn sign_of_error(&self, row: usize, response: Option<FailureSign>) -> Option<FailureSign> {
+        let view = self.view;
+        if view.signal == Signal::Spans {
+            let has_exception =
+                view.events_json(row).is_some_and(|it| it.contains("\"exception\""));
+            return has_exception.then_some(FailureSign::Exception);
+        }
+        if view.severity(row).is_error() {
+            return Some(FailureSign::Level);
+        }
+
+        // pino-http logs a failed request with its `err` at the level info, unless `customLogLevel`
+        // is set (its README). The exception of a failed call is a warning in its span.
+        let with_reason =
+            response.filter(|_| RecordError::of(&view.record(row)).reason().is_some());
+        let is_thrown = || {
+            view.severity(row) >= Severity::WARN
+                && view.span_id(row).is_some()
+                && view.attributes(row).any(|(key, _)| EXCEPTION_KEYS.contains(&key))
+        };
+        with_reason.or_else(|| is_thrown().then_some(FailureSign::Exception))
     }
 }
 
@@ -338,7 +370,7 @@ fn add_texts(failure: &mut Failure, record: &Record, names: &mut Names) {
     }
 }
 
-/// The status of an HTTP response that has failed or was refused.
-fn failed_status(value: ColumnValue<'_>) -> Option<u16> {
-    value.text().parse().ok().filter(|code| (400..600).contains(code))
+/// The status of an HTTP response that blames the client.
+fn rejection_status(value: ColumnValue<'_>) -> Option<u16> {
+    value.text().parse().ok().filter(|code| (400..500).contains(code))
 }

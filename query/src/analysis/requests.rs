@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use needle_sql::steps::Seeds;
 use needle_storage::model::labels::{LabelSourceReader, label_keys};
-use needle_storage::model::{RecordId, Signal, UnixNanos};
+use needle_storage::model::{RecordId, Signal, SpanKind, StatusCode, UnixNanos};
 use needle_storage::predicate::{DurationReader, IdKind, Predicate};
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use super::causes::{Name, Names, RecordKey, Request, RequestNode, Visit, visits};
+use super::causes::{
+    Failure, FailureKind, FailureSign, Name, Names, RecordKey, Request, RequestNode, Visit, visits,
+};
 use super::details::{ATTRIBUTES, COLUMNS, DetailReader, Details};
 use super::slices::RecordCounter;
 use super::source::Source;
@@ -181,9 +183,11 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                 let reported = error.or(failure).or_else(|| reader.warning(row, names));
                 let time = view.time(row);
                 let duration_ns = durations.get(row).unwrap_or(0);
+                let label = labels.get(row).label();
+                let has_broken = failure.is_some_and(|failure| !failure.is_rejection());
                 let visit = Visit {
                     service: names.of(view.service(row)),
-                    operation: names.of(&labels.get(row).label().unwrap_or_default()),
+                    operation: names.of(label.as_deref().unwrap_or_default()),
                     process,
                     record: (view.record_id(row), time),
                     is_match: true,
@@ -192,7 +196,9 @@ impl<'a, R: BulkReader> RequestReader<'a, R> {
                     records: 1,
                     failures: Vec::from_iter(reported),
                     has_failed: error.or(failure).is_some(),
-                    has_broken: failure.is_some_and(|failure| !failure.is_rejection()),
+                    has_broken,
+                    // Without an id, only an access line is a request.
+                    is_failed_request: has_broken && label.is_some(),
                     ..Visit::default()
                 };
                 let visits = vec![visit];
@@ -249,6 +255,18 @@ fn request_node(
     let (own, start) = (of(record.0), corrected(node.start));
     let logs = || records.logs.iter().map(|log| (log.time, of(log.record_id)));
     let errors = logs().filter_map(|(_, log)| log.error);
+    let (thrown, errors): (Vec<_>, Vec<_>) =
+        errors.partition(|it| it.sign == FailureSign::Exception);
+    let is_failed = node.status == StatusCode::ERROR;
+    let mut of_logs = logs().filter_map(|(_, log)| log.failure);
+    let failure = if node.is_span {
+        // A span that states no outcome has that of its access line.
+        let is_request = is_failed && node.kind == SpanKind::SERVER;
+        let of_line = || of_logs.find(|it| is_request && it.kind == FailureKind::Status);
+        own.failure.or_else(of_line).map(|it| thrown.first().map_or(it, |log| with_texts(it, log)))
+    } else {
+        of_logs.next()
+    };
     let is_named = node.is_span || records.is_request;
     let [name, step] = [&node.name, &node.label].map(|text| match is_named {
         true => names.operation(text),
@@ -274,8 +292,16 @@ fn request_node(
         statement: own.statement,
         is_duplicate: node.is_duplicate(),
         link: own.link,
-        failure: if node.is_span { own.failure } else { logs().find_map(|(_, log)| log.failure) },
+        failure,
+        is_failed,
         logs: logs().map(|(time, log)| (corrected(time), log.step)).collect(),
-        logged_errors: errors.chain(own.error.filter(|_| node.is_span)).collect(),
+        logged_errors: errors.into_iter().chain(own.error.filter(|_| node.is_span)).collect(),
     }
+}
+
+/// The failure of a span with what an exception in its logs says, as if that were its event.
+fn with_texts(of_span: Failure, of_log: &Failure) -> Failure {
+    let Failure { kind, sign, code, record, is_match, .. } = of_span;
+    let is_overload = of_span.is_overload || of_log.is_overload;
+    Failure { kind, sign, code, record, is_match, is_overload, reason: Name::NONE, ..*of_log }
 }

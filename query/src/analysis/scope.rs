@@ -71,7 +71,9 @@ fn is_outcome(predicate: &Predicate) -> bool {
     match predicate {
         _ if is_on_status_of_logs(predicate) || is_beside_status(predicate) => true,
         Predicate::Field { field, .. } => is_outcome_field(field),
-        Predicate::HasException | Predicate::IsRequest { failed: true } => true,
+        Predicate::HasException
+        | Predicate::HasFailedResponse
+        | Predicate::IsRequest { failed: true } => true,
         Predicate::Not(inner) => is_outcome(inner),
         Predicate::Or(any) => any.iter().any(is_outcome),
         _ => false,

@@ -135,6 +135,21 @@ fn errors_are_found_however_long_and_frequent_they_are() {
 }
 
 #[test]
+fn failures_that_double_are_a_cause_and_steady_ones_are_not() {
+    for seed in 1..=3 {
+        let why = |later_share: f64| {
+            let records = shop::records(seed, &|_| 25.0, &|fate| {
+                let share = if fate.minute > 60.0 { later_share } else { 0.1 };
+                fate.of("cart").status = (fate.lot < share).then_some(500);
+            });
+            Case::with(&records).why()
+        };
+        assert_eq!(named(&why(0.2)), [("cart", CauseKind::Errors)], "seed {seed}");
+        assert_eq!(why(0.115).verdict, Verdict::Quiet, "seed {seed}");
+    }
+}
+
+#[test]
 fn a_trouble_that_is_over_has_an_end_and_counts_its_requests() {
     let case = Case::of(failing("bank", 502, |it| (70.0..80.0).contains(&it.minute)));
     let cause = case.check("bank", CauseKind::Errors, 70.0);

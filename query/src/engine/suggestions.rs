@@ -70,8 +70,7 @@ impl QueryEngine {
         .await
     }
 
-    /// Tries other searches for a list of errors: a looser one among the errors, and the failed
-    /// requests that the list leaves out.
+    /// Tries a looser search among the errors, for a list of them.
     pub async fn suggestions_beside_errors(
         &self,
         tenant: &Tenant,
@@ -94,9 +93,8 @@ impl QueryEngine {
                 offer.how += ", among the errors";
                 Some(offer.suggested(&typed, has_matches))
             });
-            let remarks = looser.into_iter().chain(selection.failed_without_error(budget));
             let completeness = completeness(&context.snapshot.coverage_of_parts());
-            Ok(SuggestionsAnswer { remarks: remarks.collect(), completeness })
+            Ok(SuggestionsAnswer { remarks: Vec::from_iter(looser), completeness })
         })
         .await
     }
@@ -108,34 +106,6 @@ impl Selection {
         let typed = Typed::of(&self.query);
         let offer = self.probing(budget, |prober| first_offer(&typed, prober))?;
         Some(offer.suggested(&typed, false).remark)
-    }
-
-    /// The failed requests that a list of errors leaves out, such as the access lines of a proxy
-    /// with a status of 503.
-    pub(super) fn failed_without_error(&self, budget: ProbeBudget) -> Option<SuggestedSearch> {
-        // The list has a request already if any of its records is a matching error.
-        let errors = Query::parse("has:error").ok()?;
-        let listed = match self.query.has_steps() {
-            true => errors.text().to_owned(),
-            false => errors.text_within(&self.query),
-        };
-        let unlisted = format!("is:failed -has:error | where -journey({listed})");
-        let failed = Query::parse(&unlisted).ok()?.text_within(&self.query);
-
-        let (found, is_untried) =
-            self.probing(budget, |prober| (prober.matches(&failed), prober.has_unfinished()));
-        let Some(found) = found else {
-            let reason = "the server could not check in time for failed requests without an error";
-            return is_untried.then(|| Remark::offer(RemarkKind::Untried, reason, failed).into());
-        };
-        let bound = if found.is_whole { "" } else { "at least " };
-        let requests = if found.count == 1 { "request has" } else { "requests have" };
-        let text = format!(
-            "{bound}{} failed {requests} no error in this list: search the records for `{failed}`",
-            found.count
-        );
-        let remark = Remark { kind: RemarkKind::Failed, text, query: Some(failed.clone()) };
-        Some(with_example(remark, &failed, found))
     }
 }
 

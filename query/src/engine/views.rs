@@ -7,6 +7,7 @@ mod compare_plan;
 mod continued;
 mod error_tally;
 mod errors;
+mod failed_responses;
 mod field_values;
 mod ids_in_text;
 mod journey_diff;

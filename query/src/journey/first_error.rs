@@ -3,29 +3,79 @@
 //! A span reports its error when it ends, so the callee's error ends before the caller's. Of the
 //! errors, the one that ended first is the reason; of those that ended
 //! together, the one that began last, as it lies deepest.
+//!
+//! A *bare response* is a log whose only sign of an error is its failed response. Its time says
+//! little, because it may have whole seconds, or be written after the caller has got the response.
+//! So between a bare response and another error, the tree decides.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
 use needle_sql::ErrorText;
 use needle_storage::model::conventions::{
-    Convention, EXCEPTION_MESSAGE, EXCEPTION_TYPE, STACK_TRACE, STATUS,
+    Convention, EXCEPTION_MESSAGE, EXCEPTION_TYPE, OUTCOME, STACK_TRACE, STATUS,
 };
-use needle_storage::model::{Attributes, Record, UnixNanos, Value};
+use needle_storage::model::failure::{FailedResponse, GRPC_CODES, IS_FAILURE, grpc_code};
+use needle_storage::model::labels::LabelSource;
+use needle_storage::model::{
+    Attributes, Log, Record, Signal, SpanEvent, SpanId, StatusCode, UnixNanos, Value,
+};
+use needle_storage::predicate::{IdKind, IdTest, Predicate};
 use needle_storage::{ReadError, short_message};
 
 use super::records::first_records;
 use crate::journey::{SearchReader, ids_of};
-use crate::language::Query;
 use crate::limits::{FIRST_ERROR_BYTES_MAX, FIRST_ERROR_RECORDS};
-use crate::response::{Journey, JourneyError, JourneySummary, ThrownException};
+use crate::output::record_error::RecordError;
+use crate::response::{Journey, JourneyError, JourneySummary, Node, ThrownException};
+use crate::stitch::request_range_of;
 
-/// The first error among the records of a journey.
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// The first error among the records of a journey with these nodes.
 pub(crate) fn of(
     read: &impl SearchReader,
+    nodes: &[Node],
     journey: &JourneySummary,
 ) -> Result<Option<JourneyError>, ReadError> {
-    let is_error = Query::parse("status:error OR level>=error").expect("a constant query").filter;
-    Ok(first(&read.search(&first_records(journey, is_error, FIRST_ERROR_RECORDS))?.records))
+    let is_error = Predicate::Or(vec![IS_FAILURE.clone(), exceptions_of_failed_spans(nodes)]);
+    let errors = read.search(&first_records(journey, is_error, FIRST_ERROR_RECORDS))?.records;
+    Ok(first(&with_exceptions_as_events(errors), nodes))
+}
+
+/// Selects the logs with an exception of a failed span. Those of a call are only warnings
+/// (OpenTelemetry, "Semantic conventions for exceptions in logs").
+fn exceptions_of_failed_spans(nodes: &[Node]) -> Predicate {
+    let failed = nodes.iter().filter(|node| node.is_span && node.status == StatusCode::ERROR);
+    // The id of a node begins with that of its span.
+    let spans = failed.filter_map(|node| SpanId::from_hex(node.node_id.split('-').next()?));
+    let spans = spans.take(FIRST_ERROR_RECORDS).collect();
+    let of_spans = Predicate::Id(IdTest { kind: IdKind::Span, ids: Vec::new(), spans });
+    Predicate::And(vec![Predicate::Signal(Signal::Logs), of_spans, Predicate::HasException])
+}
+
+/// Turns each log that only records an exception into an event of its span.
+fn with_exceptions_as_events(mut errors: Vec<Record>) -> Vec<Record> {
+    let has_no_body = |log: &Log| log.body.as_ref().is_none_or(|body| body.as_str() == Some(""));
+    let is_event = |record: &mut Record| {
+        let is_bare = matches!(record, Record::Log(log) if has_no_body(log));
+        !record.is_failure() || is_bare && exception_of(record).is_some()
+    };
+    for log in Vec::from_iter(errors.extract_if(.., is_event)) {
+        let own = log.common();
+        let ids = (&own.service, own.span_id);
+        let span = errors.iter_mut().find_map(|record| match record {
+            Record::Span(span) if (&span.common.service, span.common.span_id) == ids => Some(span),
+            _ => None,
+        });
+        if let Some(span) = span {
+            let attributes = own.attributes.clone();
+            span.events.push(SpanEvent { time: own.time, attributes, ..SpanEvent::default() });
+        } else if log.is_failure() {
+            errors.push(log);
+        }
+    }
+    errors
 }
 
 /// The first error of a stitched journey, whose times may be corrected.
@@ -42,29 +92,25 @@ pub(crate) fn of_journey(
     summary.start = summary.start.saturating_add_signed(-margin_ns);
     summary.duration_ns = summary.duration_ns.saturating_add(margin_ns.saturating_mul(2));
     summary.ids = ids_of(journey);
-    of(read, &summary)
+    of(read, &journey.nodes, &summary)
 }
 
-fn first(errors: &[Record]) -> Option<JourneyError> {
-    let order = |record: &&Record| {
-        let common = record.common();
-        (ended(record), Reverse(common.time), common.record_id)
-    };
+fn first(errors: &[Record], nodes: &[Node]) -> Option<JourneyError> {
     // A call without a text is harmless if the request went on and failed in a later span.
     let spans = errors.iter().filter(|record| matches!(record, Record::Span(_)));
     let last_start = spans.map(|span| span.common().time).max();
-    let counts = |record: &&Record| text(record).is_some() || Some(ended(record)) >= last_start;
-    let first = errors.iter().filter(counts).min_by_key(order)?;
+    let counts = |it: &&Record| error_text(it).is_some() || Some(latest_end(it)) >= last_start;
+    let first = origin(errors.iter().filter(counts).min_by_key(|it| order(it))?, errors, nodes);
     // A service often logs the reason after its span has ended.
     let own = errors.iter().filter(|record| record.common().service == first.common().service);
     let thrown = own.clone().filter_map(|record| Some((record, exception_of(record)?)));
     let mut thrown = Vec::from_iter(thrown);
-    thrown.sort_by_key(|it| order(&it.0));
+    thrown.sort_by_key(|it| (is_bare_response(it.0), order(it.0)));
     // The client of a library records no stack. The code that lets its exception pass does.
     let location = thrown.iter().find_map(|(_, exception)| exception.location.clone());
     let exception = thrown.into_iter().next().map(|(_, it)| ThrownException { location, ..it });
-    let said = own.filter_map(|record| Some((record, text(record)?))).min_by_key(|it| order(&it.0));
-    let text = match said {
+    let said = own.filter_map(|record| Some((record, error_text(record)?)));
+    let text = match said.min_by_key(|it| (is_bare_response(it.0), order(it.0))) {
         Some((record, text)) => short_message(record.common(), &text),
         None => outcome(first),
     };
@@ -74,6 +120,58 @@ fn first(errors: &[Record]) -> Option<JourneyError> {
         span_id: first.common().span_id.map(|id| id.to_string()),
         exception,
     })
+}
+
+fn order(record: &Record) -> impl Ord + use<> {
+    (latest_end(record), Reverse(record.common().time), record.common().record_id)
+}
+
+fn is_bare_response(record: &Record) -> bool {
+    matches!(record, Record::Log(_)) && !record.is_error()
+}
+
+/// The last moment at which the failure of a record may have been known.
+fn latest_end(record: &Record) -> UnixNanos {
+    if !is_bare_response(record) {
+        return ended(record);
+    }
+    let common = record.common();
+    let (_, end) = request_range_of(common.time, &common.attributes);
+    let is_cut = common.time.0.is_multiple_of(SECOND_NS);
+    UnixNanos(end.0.saturating_add(if is_cut { SECOND_NS - 1 } else { 0 }))
+}
+
+/// Follows an error down to the failed callees of its service, while it or theirs is bare.
+fn origin<'e>(mut error: &'e Record, errors: &'e [Record], nodes: &[Node]) -> &'e Record {
+    let mut passed = HashSet::new();
+    loop {
+        let service = error.common().service.as_str();
+        passed.insert(service);
+        let callees = &failed_callees(nodes, service, latest_end(error)) - &passed;
+        let below = errors.iter().filter(|it| callees.contains(it.common().service.as_str()));
+        let Some(next) = below.clone().min_by_key(|it| order(it)) else { return error };
+        let mut of_callee = below.filter(|it| it.common().service == next.common().service);
+        if !is_bare_response(error) && !of_callee.all(is_bare_response) {
+            return error;
+        }
+        error = next;
+    }
+}
+
+/// The services of the failed nodes below a service that have begun by some time.
+fn failed_callees<'n>(nodes: &'n [Node], service: &str, until: UnixNanos) -> HashSet<&'n str> {
+    let mut callees = HashSet::new();
+    let mut caller_depth = None;
+    for node in nodes {
+        caller_depth = caller_depth.filter(|depth| *depth < node.depth);
+        let recorded = node.start.saturating_add_signed(node.corrected_by_ns.saturating_neg());
+        if *node.service == *service {
+            caller_depth = caller_depth.or(Some(node.depth));
+        } else if caller_depth.is_some() && node.status == StatusCode::ERROR && recorded <= until {
+            callees.insert(&*node.service);
+        }
+    }
+    callees
 }
 
 /// The exception in the attributes of a record, in its events, or in its message.
@@ -88,8 +186,8 @@ fn exception_of(record: &Record) -> Option<ThrownException> {
     of_events.chain([&record.common().attributes]).find_map(|attributes| {
         let text = |convention: Convention| convention.value_in(attributes)?.as_str();
         let message = text(EXCEPTION_MESSAGE).or(body.as_deref());
-        let parts = [text(EXCEPTION_TYPE), text(STACK_TRACE), message, None, None, None];
-        let error = ErrorText::of(parts.map(Option::unwrap_or_default));
+        let parts = [text(EXCEPTION_TYPE), text(STACK_TRACE), message, None];
+        let error = ErrorText::thrown(parts.map(Option::unwrap_or_default));
         // `error.type` may be a status code.
         let kind = error.exception_type().filter(|kind| kind.contains(char::is_alphabetic))?;
         Some(ThrownException {
@@ -104,17 +202,21 @@ fn exception_of(record: &Record) -> Option<ThrownException> {
 /// gives the reason (OpenTelemetry, "Semantic conventions for HTTP spans", section "Status").
 fn outcome(record: &Record) -> String {
     let attributes = &record.common().attributes;
-    let mut keys = STATUS.keys().chain(["rpc.grpc.status_code", "error.type"]);
-    let code = keys.find_map(|key| attributes.iter().find(|(name, _)| name == key));
     let subject = match record {
-        Record::Span(span) => span.name.as_str(),
-        Record::Log(_) => "request",
+        Record::Span(span) => span.name.as_str().into(),
+        Record::Log(_) => LabelSource::of_log(attributes).label().unwrap_or("request".into()),
     };
-    let code = code.map_or_else(String::new, |(key, code)| {
-        let number = code.text().parse::<i32>().ok().filter(|_| key.contains("grpc"));
-        let name = number.map(|number| format!("{:?}", tonic::Code::from(number)));
-        format!(" with {}", name.unwrap_or_else(|| code.text()))
+    let of_call = OUTCOME.value_in(attributes).map(Value::text).and_then(|text| {
+        let name = grpc_code(&text).map_or(text, |code| GRPC_CODES[code].to_owned());
+        Some(name).filter(|name| name != GRPC_CODES[0])
     });
+    let other = || STATUS.value_in(attributes).or(EXCEPTION_TYPE.value_in(attributes));
+    let code = match record.failed_response() {
+        Some(FailedResponse::Missing) => return format!("{subject} got no response"),
+        Some(response) => Some(response.to_string()),
+        None => of_call.or_else(|| other().map(Value::text)),
+    };
+    let code = code.map_or_else(String::new, |code| format!(" with {code}"));
     format!("{subject} failed{code}").trim_start().to_owned()
 }
 
@@ -126,7 +228,12 @@ pub(crate) fn ended(record: &Record) -> UnixNanos {
     }
 }
 
-/// What an error says; none where it only says that there was one.
+/// What an error says. The message of a bare response is the same as that of a good one.
+fn error_text(record: &Record) -> Option<String> {
+    if is_bare_response(record) { RecordError::of(record).reason() } else { text(record) }
+}
+
+/// What a record says; none where it only says that there was an error.
 pub(crate) fn text(record: &Record) -> Option<String> {
     let exception = |attributes: &Attributes| {
         let message = EXCEPTION_MESSAGE.value_in(attributes).and_then(Value::as_str);
@@ -154,7 +261,7 @@ fn clip(mut text: String) -> String {
 
 #[cfg(test)]
 mod tests {
-    use needle_storage::model::{CommonFields, Log, RecordId, Span, SpanEvent, Value};
+    use needle_storage::model::{CommonFields, RecordId, Severity, Span};
 
     use super::*;
 
@@ -185,7 +292,7 @@ mod tests {
             span("checkout", 5, 80, Some("orders failed")),
         ];
         assert_eq!(
-            first(&errors),
+            first(&errors, &[]),
             Some(JourneyError {
                 service: "tax".to_owned(),
                 text: "region missing".to_owned(),
@@ -195,9 +302,9 @@ mod tests {
         let Record::Span(mut silent) = span("stock", 25, 5, None) else { unreachable!() };
         silent.name = "GET /stock".to_owned();
         silent.common.attributes = vec![("http.response.status_code".to_owned(), Value::Int(503))];
-        let deepest = first(&[&errors[..], &[Record::Span(silent)]].concat()).unwrap();
+        let deepest = first(&[&errors[..], &[Record::Span(silent)]].concat(), &[]).unwrap();
         assert_eq!((&*deepest.service, &*deepest.text), ("stock", "GET /stock failed with 503"));
-        let miss = first(&[&errors[..], &[span("cache", 1, 2, None)]].concat()).unwrap();
+        let miss = first(&[&errors[..], &[span("cache", 1, 2, None)]].concat(), &[]).unwrap();
         assert_eq!(miss.service, "tax");
     }
 
@@ -215,10 +322,11 @@ mod tests {
         }));
         let late = Record::Log(Log {
             common: common("web", 9),
+            severity: Severity::ERROR,
             body: Some(Value::String("late".to_owned())),
             ..Log::default()
         });
-        let error = first(&[late, span]).expect("two errors");
+        let error = first(&[late, span], &[]).expect("two errors");
         assert_eq!(error.service, "tax");
         assert!(
             error.text.ends_with("é…")

@@ -255,7 +255,7 @@ impl Listed {
         summary.ids = ids_of(&journey);
         summary.is_partial = !cut.is_empty();
         if summary.errors > 0 {
-            summary.first_error = first_error::of(read, &summary)?;
+            summary.first_error = first_error::of(read, &journey.nodes, &summary)?;
         }
         if summary.spans == 0 {
             summary.title = title::of(read, &journey, &summary)?;

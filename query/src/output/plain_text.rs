@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use needle_api::prompt_text;
 use needle_storage::model::conventions::EXCEPTION_MESSAGE;
 use needle_storage::model::labels::LabelSource;
-use needle_storage::model::{Record, Span, StatusCode, UnixNanos, Value};
+use needle_storage::model::{Record, Span, UnixNanos, Value};
 
 use super::human_duration::human_duration;
 use super::table::{Cell, TableColumnSummary};
@@ -41,7 +41,6 @@ pub fn record_message(record: &Record) -> String {
     match record {
         Record::Log(log) => {
             let body = prompt_text(log).or_else(|| log.message().map(String::from));
-            let body = body.or_else(|| log.event_name.clone());
             let level = log.severity.level().to_uppercase();
             format!("{level} {}", body.unwrap_or_default()).trim_start().to_owned()
         }
@@ -52,7 +51,7 @@ pub fn record_message(record: &Record) -> String {
 fn span_message(span: &Span) -> String {
     let label = LabelSource::of_span(span).label().unwrap_or_default();
     let mut message = format!("span {label} {}", human_duration(span.duration_ns));
-    if span.status == StatusCode::ERROR {
+    if span.has_failed() {
         message += " failed";
     }
     let thrown = span.events.iter().find_map(|event| EXCEPTION_MESSAGE.value_in(&event.attributes));

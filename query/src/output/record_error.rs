@@ -71,7 +71,7 @@ impl<'r> RecordError<'r> {
     }
 
     fn text(&self) -> ErrorText<'_> {
-        ErrorText::of([self.kind, self.stack, &self.message, self.stated, "", ""])
+        ErrorText::thrown([self.kind, self.stack, &self.message, self.stated])
     }
 }
 

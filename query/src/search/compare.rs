@@ -74,6 +74,7 @@ impl ComparePlan {
                 inner.iter().for_each(|predicate| self.note(predicate));
             }
             Predicate::Not(inner) => self.note(inner),
+            Predicate::HasFailedResponse => self.queried.push(Field::Status),
             Predicate::Signal(_) => self.queries_signal = true,
             // Only a failed span has a status message.
             Predicate::Field { field: Field::Status, .. } => {

@@ -8,9 +8,9 @@ use std::sync::LazyLock;
 
 use needle_sql::ErrorText;
 use needle_storage::model::conventions::VERSION;
-use needle_storage::model::labels::{Derived, LabelSourceReader};
+use needle_storage::model::failure::FailureReader;
 use needle_storage::model::{
-    CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+    CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldReader, FieldTest, Predicate};
 use needle_storage::{ColumnScan, PartialResult, ReadError, RollupContent};
@@ -22,7 +22,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.5";
+const FILE: &str = "errors.6";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.
@@ -38,7 +38,9 @@ pub(crate) const COLUMNS: [&str; 5] = [
 ];
 
 /// The condition for an error.
-pub(crate) const IS_ERROR: &str = "has:error OR has:exception";
+pub(crate) const IS_ERROR: &str = "is:failure OR has:exception";
+/// The condition for an error that shows in more than a failed response.
+pub(crate) const IS_STATED: &str = "has:error OR has:exception";
 
 /// The condition for a record that continues another one, and has its whole stack trace.
 fn continues_trace() -> String {
@@ -56,12 +58,25 @@ pub(crate) struct Shape {
     /// The value of `error_group()`.
     pub(crate) text: String,
     pub(crate) version: Option<String>,
-    /// False if they only continue other records.
-    pub(crate) is_error: bool,
+    /// None if they only continue other records.
+    pub(crate) sign: Option<ErrorSign>,
+    /// Whether each is the access line of a failed request.
+    pub(crate) is_failed_line: bool,
     /// Whether they have a trace id.
     pub(crate) has_trace: bool,
     /// The label of spans, unless it is their name and has several words.
     pub(crate) label: Option<String>,
+}
+
+/// What makes a record an error. An earlier one says more about a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum ErrorSign {
+    /// Its status, its level or an exception.
+    Stated,
+    /// Only the failed response of a span.
+    SpanResponse,
+    /// Only the failed response of a log.
+    LogResponse,
 }
 
 impl Shape {
@@ -96,10 +111,10 @@ struct StoredShape<'a> {
 
 /// Where the parts of a shape are.
 struct ShapeFields {
-    is_error: Predicate,
+    is_stated: Predicate,
     may_be_error: Predicate,
     /// For each part of an [`ErrorText`], the places of each of its names.
-    text: [Vec<Vec<Field>>; 6],
+    text: [Vec<Vec<Field>>; ErrorText::PARTS],
     version: Vec<Vec<Field>>,
     /// It needs the columns of all of them.
     columns: Predicate,
@@ -113,14 +128,13 @@ static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
     let text = ErrorText::fields().map(of_names);
     let version = of_names(VERSION.keys().collect());
     let all = text.iter().chain([&version]).flatten().flatten().cloned();
-    let all = all.chain([Field::Derived(Derived::Label)]);
     let columns = Predicate::Or(
         all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
             .chain([filter(IS_ERROR)])
             .collect(),
     );
-    let is_error = filter(IS_ERROR);
-    ShapeFields { is_error, may_be_error: filter(&may_be_error()), text, version, columns }
+    let is_stated = filter(IS_STATED);
+    ShapeFields { is_stated, may_be_error: filter(&may_be_error()), text, version, columns }
 });
 
 /// The shape and the occurrence of each of some rows.
@@ -133,26 +147,35 @@ fn errors_in<'v>(
     };
     let mut text = FIELDS.text.each_ref().map(readers);
     let mut version = readers(&FIELDS.version);
-    let mut errors = FIELDS.is_error.select(view, rows).into_iter().peekable();
-    let sources = LabelSourceReader::new(view);
+    let mut stated = FIELDS.is_stated.select(view, rows).into_iter().peekable();
+    let failures = FailureReader::new(view);
+    let is_span = view.signal == Signal::Spans;
+    let of_response = if is_span { ErrorSign::SpanResponse } else { ErrorSign::LogResponse };
     // Errors often repeat their texts.
-    let mut groups: HashMap<[String; 6], String, ahash::RandomState> = HashMap::default();
+    let mut groups: HashMap<[String; ErrorText::PARTS], String, ahash::RandomState> =
+        HashMap::default();
     rows.iter().map(move |row| {
         let first = |names: &mut Vec<FieldReader<'_, '_>>| {
             names.iter_mut().find_map(|name| name.text(*row as usize))
         };
         let parts = text.each_mut().map(|names| first(names).unwrap_or_default());
-        let [.., name, _] = &parts;
-        let label = (!name.is_empty()).then(|| sources.get(*row as usize).label()).flatten();
-        let label = label.filter(|label| label != name || !name.contains(' '));
-        let group_of =
-            |all: &[String; 6]| ErrorText::of(all.each_ref().map(String::as_str)).group();
+        let [.., name, label, _, _] = &parts;
+        let has_failed_response = failures.response(*row as usize).is_some();
+        let is_failed_line = !is_span && has_failed_response && !label.is_empty();
+        let is_shown =
+            !name.is_empty() && !label.is_empty() && (label != name || !name.contains(' '));
+        let label = (is_shown && label.len() <= CALL_LABEL_BYTES_MAX).then(|| label.clone());
+        let stated = stated.next_if_eq(row).map(|_| ErrorSign::Stated);
+        let group_of = |all: &[String; ErrorText::PARTS]| {
+            ErrorText::of(all.each_ref().map(String::as_str)).group()
+        };
         let shape = Shape {
             text: groups.entry(parts).or_insert_with_key(group_of).clone(),
             version: first(&mut version),
-            is_error: errors.next_if_eq(row).is_some(),
+            sign: stated.or(has_failed_response.then_some(of_response)),
+            is_failed_line,
             has_trace: view.trace_id(*row as usize).is_some(),
-            label: label.filter(|label| label.len() <= CALL_LABEL_BYTES_MAX).map(String::from),
+            label,
         };
         (shape, Occurrence::of(view, *row as usize))
     })

@@ -1,4 +1,5 @@
-//! Reads the times of the responses with a status of 4xx or 5xx that are no failed spans.
+//! Reads the times of the responses that have failed or have a status of 4xx, except for spans
+//! with the status `error`.
 //!
 //! Their status is an attribute, which is costly to test in every record. So a table of a rollup
 //! lists their times.
@@ -15,16 +16,16 @@ use crate::services::requests::served_spans;
 use crate::stitch::access_lines;
 
 /// A change of [`predicate`] needs a new number.
-const FILE: &str = "responses.1";
+const FILE: &str = "responses.2";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: false, kind: false, name: false };
 const MILLISECOND_NS: u64 = 1_000_000;
 
-/// The times of some responses in milliseconds: first those of 4xx, then those of 5xx. The payload
-/// of a cell has the difference of each to the one before.
+/// The times of some responses in milliseconds: first those of 4xx, then the failed ones. The
+/// payload of a cell has the difference of each to the one before.
 type Times = [Vec<u64>; 2];
 
-/// Receives a service, whether the status is 5xx, and some times.
+/// Receives a service, whether the responses have failed, and some times.
 type TimeVisitor<'v> = dyn FnMut(&str, bool, &mut dyn Iterator<Item = UnixNanos>) + 'v;
 
 /// Selects these responses.
@@ -32,15 +33,16 @@ pub(crate) fn predicate() -> Predicate {
     let is_error = Predicate::compare(Field::Status, Comparison::Equal, "error");
     let is_served = Predicate::And(vec![served_spans(false), Predicate::Not(Box::new(is_error))]);
     let is_response = Predicate::Or(vec![Predicate::Signal(Signal::Logs), is_served]);
-    Predicate::And(vec![access_lines::refused(), is_response])
+    let is_bad = Predicate::Or(vec![access_lines::refused(), Predicate::HasFailedResponse]);
+    Predicate::And(vec![is_bad, is_response])
 }
 
-/// Each of some rows, with whether its status is 5xx.
+/// Each of some rows, with whether its response has failed.
 pub(crate) fn classes<'r>(
     view: &RecordsView<'_>,
     rows: &'r [u32],
 ) -> impl Iterator<Item = (usize, bool)> + use<'r> {
-    let mut failed = access_lines::failed().select(view, rows).into_iter().peekable();
+    let mut failed = Predicate::HasFailedResponse.select(view, rows).into_iter().peekable();
     rows.iter().map(move |row| (*row as usize, failed.next_if_eq(row).is_some()))
 }
 
@@ -59,7 +61,7 @@ pub(crate) fn write(
             times.push(view.time(row).0 / MILLISECOND_NS);
         }
     };
-    cells.scan(reader, &predicate(), (&[], Some(&access_lines::failed())), &mut add)?;
+    cells.scan(reader, &predicate(), (&[], Some(&Predicate::HasFailedResponse)), &mut add)?;
     let payloads = Vec::from_iter(by_cell.into_iter().map(|times| encode(&times.map(differences))));
     files.extend(cells.finish(&payloads).map(|file| (FILE.to_owned(), file)));
     Ok(())
@@ -106,7 +108,7 @@ pub(crate) fn for_each(
         end,
         columns: &[column::TIMESTAMP, column::SERVICE_NAME],
         attributes: &[],
-        also: Some(&access_lines::failed()),
+        also: Some(&Predicate::HasFailedResponse),
     };
     let take = &mut |TimesByService(all): &TimesByService| {
         all.iter().for_each(|(service, times)| visit_all(service, times));

@@ -6,18 +6,18 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use needle_storage::model::{RecordsView, Severity, Signal, StatusCode, UnixNanos, column};
-use needle_storage::predicate::{DurationReader, Field, FieldTest, Predicate};
+use needle_storage::model::failure::FailureReader;
+use needle_storage::model::{RecordsView, UnixNanos, column};
+use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, Coverage, PartialResult, ReadError, Snapshot, TimeBuckets};
 
 use super::histogram;
 use crate::error::QueryError;
 use crate::output::completeness::completeness;
 use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand};
+use crate::rollups::totals::{DURATION_AND_FAILURE, HAS_DURATION};
 
-const COLUMNS: [&str; 3] = [column::TIMESTAMP, column::STATUS_CODE, column::SEVERITY_NUMBER];
-static HAS_DURATION: Predicate =
-    Predicate::Field { field: Field::Duration, test: FieldTest::Exists };
+const COLUMNS: [&str; 1] = [column::TIMESTAMP];
 const BANDS_PER_POWER: f64 = 2.0;
 
 /// Which records are read, and how their times are divided.
@@ -56,7 +56,7 @@ impl Plan {
             end: self.end,
             columns: &COLUMNS,
             attributes: &[],
-            also: Some(&HAS_DURATION),
+            also: Some(&DURATION_AND_FAILURE),
         };
         let mut tally = self.tally();
         let grid = Grid::of(tally.buckets);
@@ -118,15 +118,13 @@ struct Cells {
 impl PartialResult for Cells {
     fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         let durations = DurationReader::new(view);
+        let failures = FailureReader::new(view);
         for row in rows.iter().map(|row| *row as usize) {
             let band = band_of(durations.get(row).unwrap_or(0));
             let cell = self.counts.entry((self.grid.start_of(view.time(row)), band));
             let [count, errors] = cell.or_default();
             *count += 1;
-            *errors += u64::from(match view.signal {
-                Signal::Spans => view.status(row) == Some(StatusCode::ERROR),
-                Signal::Logs => view.severity(row) >= Severity::ERROR,
-            });
+            *errors += u64::from(failures.is_failure(row));
         }
     }
 

@@ -7,9 +7,8 @@ pub(crate) mod span_metrics;
 
 use indexmap::IndexMap;
 use needle_sql::steps::covered_time;
-use needle_storage::model::{
-    RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
-};
+use needle_storage::model::failure::{FailureReader, IS_FAILURE};
+use needle_storage::model::{RecordsView, Signal, SpanKind, UnixNanos, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, PartialResult, ReadError, Rollup, TimeBuckets};
 
@@ -18,14 +17,14 @@ use crate::output::completeness::completeness;
 use crate::response::{CompletenessState, RequestSource, ServiceSummary, ServicesAnswer};
 use crate::rollups::durations::{Durations, ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{SERVICES_FILES, Tally, Total, serves_request, widened};
+use crate::rollups::totals::{SERVICES_FILE, Tally, Total, serves_request, widened};
 use crate::rollups::{Cell, Question, Rest, decode};
 use requests::{RequestStats, RequestSummary, Sent};
 
 /// The columns that are read for counts, and for times and durations besides.
-const COUNTED_COLUMNS: [&str; 3] =
-    [column::SERVICE_NAME, column::SEVERITY_NUMBER, column::STATUS_CODE];
-const MEASURED_COLUMNS: [&str; 3] = [column::TIMESTAMP, column::KIND, column::DURATION];
+const COUNTED_COLUMNS: [&str; 1] = [column::SERVICE_NAME];
+const MEASURED_COLUMNS: [&str; 4] =
+    [column::SERVICE_NAME, column::TIMESTAMP, column::KIND, column::DURATION];
 
 /// The services with records that match a predicate, by name. Rates of records are over the time
 /// range, or without a start, from the first matching record on. Percentiles of up to `exact_max`
@@ -128,7 +127,7 @@ impl ServiceStats {
         if (1..=exact_max).contains(&stats.services.values().map(Service::shown_durations).sum()) {
             (stats, rest) = ServiceStats::of_rollups(reader, predicate, &of_logs, true)?;
         }
-        stats.add_rest(reader, predicate, &rest, &[COUNTED_COLUMNS, MEASURED_COLUMNS].concat())?;
+        stats.add_rest(reader, predicate, &rest, &MEASURED_COLUMNS)?;
         Ok(stats)
     }
 
@@ -139,7 +138,7 @@ impl ServiceStats {
         with_durations: bool,
     ) -> Result<(ServiceStats, Rest<'s>), ReadError> {
         let (mut stats, predicates) = (ServiceStats::default(), [predicate]);
-        let question = Question::new(&SERVICES_FILES, &predicates, reader.range());
+        let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
         let rest = question.ask(reader.snapshot, rollups, reader.cancelled, &mut |cell| {
             let total: Total<'_> = decode(cell.payload);
             let total = Total { sketch: if with_durations { total.sketch } else { &[] }, ..total };
@@ -159,8 +158,8 @@ impl ServiceStats {
         rest: &Rest<'_>,
         columns: &[&'static str],
     ) -> Result<(), ReadError> {
-        let scan =
-            ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+        let also = Some(&*IS_FAILURE);
+        let scan = ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also };
         rest.scan_partial_results(reader, &scan, &mut |part| self.add_part(part))
     }
 
@@ -205,6 +204,7 @@ impl PartialResult for ServiceStats {
         let names = view.services();
         let mut known: Vec<Option<usize>> = vec![None; names.map_or(0, |names| names.texts())];
         let mut unnamed = None;
+        let failures = FailureReader::new(view);
         for row in rows.iter().map(|row| *row as usize) {
             let time = view.time(row);
             self.times = widened(self.times, Some((time, time)));
@@ -212,7 +212,14 @@ impl PartialResult for ServiceStats {
             let number = code.map_or(&mut unnamed, |code| &mut known[code]);
             *number = number.or_else(|| self.number(view.service(row)));
             match *number {
-                Some(number) => self.services[number].add(view, row, time, &mut self.budget),
+                Some(number) => {
+                    self.services[number].add(
+                        view,
+                        row,
+                        failures.is_failure(row),
+                        &mut self.budget,
+                    );
+                }
                 None => self.overflow += 1,
             }
         }
@@ -244,23 +251,16 @@ impl Service {
         }
     }
 
-    fn add(
-        &mut self,
-        view: &RecordsView<'_>,
-        row: usize,
-        time: UnixNanos,
-        budget: &mut ExactBudget,
-    ) {
+    fn add(&mut self, view: &RecordsView<'_>, row: usize, failed: bool, budget: &mut ExactBudget) {
+        let time = view.time(row);
         self.last_seen = self.last_seen.max(time);
-        self.sent.add(view, row);
+        self.sent.add(view, row, failed);
+        self.errors += u64::from(failed);
         if view.signal == Signal::Logs {
             self.logs += 1;
-            self.errors += u64::from(view.severity(row).is_error());
             return;
         }
-        let failed = view.status(row) == Some(StatusCode::ERROR);
         self.spans += 1;
-        self.errors += u64::from(failed);
         let duration_ns = view.duration_ns(row);
         if view.kind(row).is_some_and(serves_request) {
             self.served.add(time, failed, duration_ns, budget);
@@ -272,17 +272,15 @@ impl Service {
     fn add_cell(&mut self, cell: &Cell<'_>, total: Total<'_>, budget: &mut ExactBudget) {
         let kind = SpanKind(cell.scope.kind);
         self.last_seen = total.times.map_or(self.last_seen, |(_, last)| last.max(self.last_seen));
-        self.sent.add_cell(cell, total.rows);
+        self.sent.add_cell(cell, total);
+        self.errors += total.failed;
         if cell.signal == Signal::Logs {
             self.logs += total.rows;
-            self.errors += if Severity(cell.scope.severity).is_error() { total.rows } else { 0 };
             return;
         }
-        let failed = StatusCode(cell.scope.status) == StatusCode::ERROR;
         self.spans += total.rows;
-        self.errors += if failed { total.rows } else { 0 };
         if serves_request(kind) {
-            self.served.add_total(total, failed, budget);
+            self.served.add_total(total, budget);
         } else if self.sent.served.all == 0 {
             self.durations.add_sketch(total.sketch, budget);
         }

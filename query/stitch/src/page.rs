@@ -54,7 +54,7 @@ pub fn filled(
         missing +=
             logs - node.logs.len() + usize::from(own.span_at.is_some() && node.span.is_none());
         fold_copies(node);
-        explain_failure(node);
+        explain_failure(node, own.is_step);
         if page.is_full {
             end = Some(PageEnd { node: at, log: logs });
             break;

@@ -20,11 +20,12 @@ const TESTS: [(&str, &str); 3] = [
 ];
 
 /// The values of these names.
-const STATES: [(&str, &str, &str); 13] = [
-    ("has", "error", "failed spans, and logs of level error or fatal"),
+const STATES: [(&str, &str, &str); 14] = [
+    ("has", "error", "spans with the status error, and logs of level error or fatal"),
     ("has", "exception", "spans with an exception event, and logs of an exception"),
     ("is", "request", "one record for each request of a service"),
     ("is", "failed", "one record for each failed request"),
+    ("is", "failure", "errors, and records with a failed response such as a 5xx"),
     ("is", "background", "calls outside of any request, such as polls"),
     ("is", "root", "spans without a parent"),
     ("kind", "log", "logs only"),

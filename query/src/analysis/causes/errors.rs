@@ -16,7 +16,8 @@ const REJECTIONS: Floor = Floor::of(0.1, 0.02);
 /// A record may be lost now and then.
 const UNANSWERED: Floor = Floor::of(0.2, 0.02);
 /// One error in many logs without ids may be one in each request.
-const LOGS_WITHOUT_IDS: Floor = Floor::of(0.0, 0.0);
+const LOGS_WITHOUT_IDS: Floor = Floor { is_of_failures: true, ..Floor::of(0.0, 0.0) };
+const FAILURES: Floor = Floor { is_of_failures: true, ..Floor::RARE };
 
 /// More series than this need more evidence.
 const FEW_SERIES: usize = 40;
@@ -179,19 +180,19 @@ impl Tester<'_> {
             (Mark::Unanswered, _) => UNANSWERED,
             (Mark::Failure { is_harmless: true, .. }, _) => REJECTIONS,
             (_, Scope::LogsWithoutIds) => LOGS_WITHOUT_IDS,
-            _ => Floor::RARE,
+            _ => FAILURES,
         };
         let of_trials = Marks::new(timeline, points, Trials::Of(trials));
         let in_time = Marks::new(timeline, points, Trials::Time);
         best_of(self.comparisons, |(_, comparison)| {
             let usual_marks = among(points, &comparison.baseline).len();
             let successes = among(trials, &comparison.baseline).len() - usual_marks;
-            // Such a service may log nothing but errors.
+            // Such a service may log nothing but errors, which also grow with its traffic.
             let is_by_time = matches!(mark, Mark::Failure { kind: FailureKind::Logged, .. })
                 && matches!(scope, Scope::Service | Scope::LogsWithoutIds)
                 && successes < REQUESTS_MIN as usize;
             let (marks, floor) = match is_by_time {
-                true => (&in_time, Floor { rise_in_range: 0.0, ..floor }),
+                true => (&in_time, Floor { rise_in_range: 0.0, is_of_failures: false, ..floor }),
                 false => (&of_trials, floor),
             };
             let is_new = usual_marks == 0 && matches!(mark, Mark::Failure { .. });

@@ -21,7 +21,10 @@ pub(crate) struct Hurt {
     pub(crate) point: Point,
     /// The probability that it would usually have none.
     pub(crate) added_share: f64,
+    /// Whether it is a failed request of the service with the symptom, or of a caller.
     pub(crate) has_failed: bool,
+    /// Whether its user has got a failed response or a rejection.
+    pub(crate) is_denied: bool,
     pub(crate) lost_ns: i64,
     /// From 0 to 1.
     harm: f64,
@@ -36,6 +39,7 @@ pub(super) fn of(timeline: &Timeline, findings: &[Finding]) -> (BTreeMap<u32, Hu
             let known = all.entry(point.request).or_insert(new);
             known.added_share = known.added_share.max(new.added_share);
             known.has_failed |= new.has_failed;
+            known.is_denied |= new.is_denied;
             known.lost_ns = known.lost_ns.max(new.lost_ns);
             known.harm = known.harm.max(new.harm);
         }
@@ -58,22 +62,23 @@ pub(super) fn of(timeline: &Timeline, findings: &[Finding]) -> (BTreeMap<u32, Hu
 fn hurt(timeline: &Timeline, finding: &Finding, point: &Point) -> Hurt {
     let request = timeline.request(point);
     let is_error = matches!(finding.symptom, Symptom::Errors { .. });
+    let above = || request.above(point.visit).map(|at| &request.visits[at as usize]);
     // The user of a message is its consumer.
-    let mut above = request.above(point.visit).map(|at| &request.visits[at as usize]);
-    let top = above.find(|visit| visit.call.is_some_and(|call| call.is_message));
+    let top = above().find(|visit| visit.call.is_some_and(|call| call.is_message));
     let top = top.unwrap_or(&request.visits[0]);
     let is_rejected =
         || timeline.failures(point).iter().any(|it| it.is_rejection()) && top.has_failed;
-    let has_failed = is_error && (top.has_broken || is_rejected());
+    let is_denied = is_error && (top.has_broken || is_rejected());
+    let has_failed = is_error && above().any(|visit| visit.is_failed_request);
     let lost_ns = if matches!(finding.symptom, Symptom::Slow { .. }) { point.value } else { 0 };
     let of_delay = lost_ns as f64 / (lost_ns as f64 + HALF_FAILURE_NS);
     let harm = match finding.symptom {
-        _ if has_failed => 1.0,
+        _ if is_denied => 1.0,
         Symptom::Slow { measure: Measure::Queue(_), .. } => UNNOTICED * of_delay,
         Symptom::Slow { .. } => of_delay,
         Symptom::Surge { .. } => ADDED,
         _ => UNNOTICED,
     };
     let added_share = finding.rise.added_share();
-    Hurt { point: *point, added_share, has_failed, lost_ns, harm: harm * added_share }
+    Hurt { point: *point, added_share, has_failed, is_denied, lost_ns, harm: harm * added_share }
 }

@@ -124,7 +124,7 @@ fn ranked(mut incidents: Vec<Incident>) -> Vec<Incident> {
     let rank = |incident: &Incident| if is_rare(incident) { -1.0 } else { incident.score };
     incidents.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
     // A small delay in all requests must not hide an outage of some.
-    let has_failures = |it: &Incident| !is_rare(it) && it.hurt.values().any(|hurt| hurt.has_failed);
+    let has_failures = |it: &Incident| !is_rare(it) && it.hurt.values().any(|hurt| hurt.is_denied);
     incidents.sort_by_cached_key(|incident| !has_failures(incident));
     let mut score_max = f64::INFINITY;
     let Some((first_score, first_window)) =

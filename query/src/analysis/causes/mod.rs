@@ -40,7 +40,7 @@ pub(crate) use request::{
     Call, Failure, FailureKind, FailureSign, Process, RecordKey, Request, RequestNode, Step, Visit,
     visits,
 };
-pub(crate) use rise::Share;
+pub(crate) use rise::{FAILURE_FACTOR_MIN, Share};
 pub(crate) use rows::{CallKey, Measure};
 pub(crate) use shown::{Ends, Party};
 pub(crate) use timeline::{Comparison, Periods, Point, REQUESTS_MIN, Timeline};

@@ -46,6 +46,8 @@ pub(crate) struct RequestNode {
     pub(crate) link: Option<SpanId>,
     /// What the status of its span or its response says.
     pub(crate) failure: Option<Failure>,
+    /// Whether its journey marks it as failed.
+    pub(crate) is_failed: bool,
     /// The time and the step of each log.
     pub(crate) logs: Vec<(i64, Name)>,
     pub(crate) logged_errors: Vec<Failure>,
@@ -92,7 +94,7 @@ pub(crate) struct Failure {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum FailureKind {
-    /// A span has failed, or a response has a status of 5xx.
+    /// A span or a response has failed.
     Status,
     /// A response has a status of 4xx.
     Rejected,
@@ -113,6 +115,8 @@ pub(crate) enum FailureSign {
     Exception,
     /// The status of an HTTP response.
     Code(u16),
+    /// A response that has failed without such a status: it has a code of gRPC, or is missing.
+    Response,
 }
 
 /// A request, or a log without ids.
@@ -251,6 +255,9 @@ pub(crate) struct Visit {
     pub(crate) outside_calls: Vec<Call>,
     /// Its errors, except those that pass on the failure of a callee.
     pub(crate) failures: Vec<Failure>,
+    /// Whether it is a failed request of its service, as `is:failed` finds them.
+    pub(crate) is_failed_request: bool,
+    /// Whether it has any error or rejection, or its caller reports one.
     pub(crate) has_failed: bool,
     /// Whether the status of its span or of its response is a failure, and no rejection.
     pub(crate) has_broken: bool,
@@ -458,6 +465,7 @@ impl Visit {
             process,
             upstream: if node.is_proxy { node.upstream } else { Name::NONE },
             link: node.link,
+            is_failed_request: node.is_failed,
             record,
             is_span,
             is_match,

@@ -35,6 +35,10 @@ const PART_BORDERS: usize = 32;
 /// A share must grow by this factor, or else by `LARGE_RISE`.
 const FACTOR_MIN: f64 = 3.0;
 const LARGE_RISE: f64 = 0.3;
+/// Failures need to grow only by this factor, if they last and have so many times the least
+/// evidence. A changing mix of requests moves their share by less.
+pub(crate) const FAILURE_FACTOR_MIN: f64 = 1.5;
+const SLIGHT_EVIDENCE_FACTOR: f64 = 1.5;
 /// If the requests per second fall to this share, a sampler may have dropped the good ones. Then
 /// the marks per second must rise too: by this factor, and with this evidence.
 const FALLEN_RATE: f64 = 0.7;
@@ -81,6 +85,8 @@ pub(crate) struct Floor {
     pub(crate) many: f64,
     /// Whether a short burst is no trouble.
     pub(crate) must_last: bool,
+    /// Whether the marks are failures, of which a slight rise counts too.
+    pub(crate) is_of_failures: bool,
     pub(crate) evidence: f64,
     /// The evidence that chance adds to the best of many series.
     pub(crate) of_many: f64,
@@ -96,6 +102,7 @@ impl Floor {
             rise_in_range,
             many: 100.0,
             must_last: false,
+            is_of_failures: false,
             evidence: EVIDENCE_MIN,
             of_many: 0.0,
         }
@@ -358,7 +365,15 @@ impl<'a> Marks<'a> {
             let severity = if is_frequent { severity } else { severity.min(1.0) };
             let counted =
                 evidence * severity.max(SEVERITY_OF_ALL[usize::from(part == *judged)] * rise);
-            (is_large && is_felt && counted >= least).then_some((evidence, counted, part))
+            let is_certain = || {
+                floor.is_of_failures
+                    && !is_older
+                    && during.value() >= FAILURE_FACTOR_MIN * usual.value()
+                    && evidence >= SLIGHT_EVIDENCE_FACTOR * least
+                    && self.lasting_share(among(marks, &part)) > 0.0
+            };
+            (is_felt && counted >= least && (is_large || is_certain()))
+                .then_some((evidence, counted, part))
         };
         let step = marks.len().div_ceil(PART_BORDERS);
         let parts = marks.iter().step_by(step).flat_map(|first| {

@@ -9,12 +9,12 @@ use needle_storage::model::{RecordsView, Signal, SpanKind, UnixNanos, column};
 use needle_storage::predicate::{Comparison, DurationReader, Field, Predicate};
 use needle_storage::{ColumnScan, PartialResult, ReadError, operation_of};
 
-use super::{Counter, EVIDENCE_MIN, LISTED_MAX, Lists, Risen, baselines};
+use super::{Counter, DELAY_FACTOR_MIN, EVIDENCE_MIN, LISTED_MAX, Lists, Risen, baselines};
 use crate::analysis::causes::{Periods, Share};
 use crate::journey::bulk::BulkReader;
 use crate::rollups::reader::Reader;
 use crate::rollups::sketch::for_each_stored;
-use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILES, Total};
+use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILE, Total};
 use crate::rollups::{Question, decode};
 use crate::search::error_records::{COLUMNS, Occurrence};
 use crate::services::requests::{of_services, served_spans};
@@ -186,9 +186,10 @@ pub(super) fn list(
         })?;
     }
     let risen = lists.into_sorted().filter_map(|(service, group, records)| {
-        let risen = Risen::of(counter, &service, records, from).ok()?;
+        let risen = Risen::of(counter, &service, records, (from, DELAY_FACTOR_MIN)).ok()?;
         let name = group.split_once(' ').map(|(_, name)| name.to_owned());
-        Some(Risen { name: name.filter(|name| !name.is_empty()), ..risen })
+        let name = name.filter(|name| !name.is_empty());
+        Some(Risen { name, is_of_failures: false, ..risen })
     });
     Ok(risen.collect())
 }
@@ -200,7 +201,7 @@ impl Histograms<'_> {
         signal: Signal,
         predicate: &Predicate,
     ) -> Result<(), ReadError> {
-        let files = [if signal == Signal::Spans { MINUTES_FILE } else { SERVICES_FILES[0] }];
+        let files = [if signal == Signal::Spans { MINUTES_FILE } else { SERVICES_FILE }];
         let predicates = [predicate];
         let question = Question::new(&files, &predicates, reader.range());
         let rest =

@@ -15,13 +15,12 @@ use needle_storage::model::{RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{Coverage, ReadError};
 
-use super::causes::{Periods, RARE_BY_CHANCE_MAX, Share, new_errors_by_chance};
+use super::causes::{FAILURE_FACTOR_MIN, Periods, RARE_BY_CHANCE_MAX, Share, new_errors_by_chance};
 use crate::journey::bulk::BulkReader;
 use crate::rollups::reader::Reader;
-use crate::search::error_records::{self, COLUMNS, Occurrence};
+use crate::search::error_records::{self, COLUMNS, ErrorSign, Occurrence};
 use crate::search::failed_responses;
 use crate::services::requests::of_services;
-use crate::stitch::access_lines;
 pub(super) use strata::{Member, Strata};
 pub(super) use traffic::Traffic;
 
@@ -31,10 +30,11 @@ const LISTED_MAX: usize = 2_000_000;
 const LISTS_MAX: usize = 40;
 /// Further groups of errors count together for each service.
 const GROUPS_MAX: usize = 50_000;
-/// A list has risen with this evidence, and by this factor. Against an older period, whose traffic
-/// may differ, it needs the second factor.
+/// A list has risen with this evidence, and by a factor: that of delays, or that of failures.
+/// Against an older period, whose traffic may differ, it needs a larger one.
 const EVIDENCE_MIN: f64 = 8.0;
-const FACTORS_MIN: [f64; 2] = [2.0, 3.0];
+const DELAY_FACTOR_MIN: f64 = 2.0;
+const OLDER_FACTOR_MIN: f64 = 3.0;
 /// New errors that cannot be a finding are read for a note, if chance gives at most so many.
 const NOTED_BY_CHANCE_MAX: f64 = 5.0;
 /// With more lists than this, the comparison of two rates needs more evidence.
@@ -64,6 +64,8 @@ pub(super) struct Risen {
     pub(super) service: String,
     /// The name of its spans, if it is about the duration of one operation.
     pub(super) name: Option<String>,
+    /// False if it is about delays.
+    is_of_failures: bool,
     /// In order of time.
     records: Vec<Occurrence>,
     /// When they were most frequent.
@@ -147,7 +149,10 @@ impl<R: BulkReader> Counter<'_, R> {
         let mut errors = Lists::default();
         self.read_from(UnixNanos::MIN, &mut |reader, predicate| {
             error_records::for_each(reader, predicate, &mut |service, shape, records| {
-                errors.add(service, &shape.text, records.filter(|_| shape.is_error));
+                // Failed responses have lists of their own.
+                if shape.sign == Some(ErrorSign::Stated) {
+                    errors.add(service, &shape.text, records);
+                }
             })
         })?;
         self.of_many = (errors.groups.max(1) as f64).ln();
@@ -160,7 +165,7 @@ impl<R: BulkReader> Counter<'_, R> {
                 in_range == records.len() && !self.periods.others.is_empty() && !group.is_empty();
             counts.new_errors.extend(records.iter().filter(|_| is_new).map(|record| record.id));
             counts.single_errors += usize::from(records.len() == in_range + 1);
-            match Risen::of(self, &service, records, UnixNanos::MIN) {
+            match Risen::of(self, &service, records, (UnixNanos::MIN, FAILURE_FACTOR_MIN)) {
                 Ok(risen) => counts.risen.push(risen),
                 Err(records) => {
                     others.add(&service, if is_new { "new" } else { "" }, records.into_iter());
@@ -181,7 +186,7 @@ impl<R: BulkReader> Counter<'_, R> {
             new_errors_by_chance(singles, in_range, new.len()) <= most
         };
         for (service, group, records) in others.into_sorted().filter(|it| !it.2.is_empty()) {
-            match Risen::of(self, &service, records, UnixNanos::MIN) {
+            match Risen::of(self, &service, records, (UnixNanos::MIN, FAILURE_FACTOR_MIN)) {
                 Ok(risen) => counts.risen.push(risen),
                 Err(new) if !group.is_empty() && is_wanted(&new) => {
                     counts.risen.push(Risen::new_errors(self.periods, service, new));
@@ -203,7 +208,7 @@ impl<R: BulkReader> Counter<'_, R> {
         Ok(counts)
     }
 
-    /// The responses with a status of 4xx or 5xx that are no errors, and have risen. Their ids are
+    /// The failed responses and those of 4xx that are no errors, and have risen. Their ids are
     /// costly to read, so their times first tell the services.
     fn failed_responses(&mut self, from: UnixNanos) -> Result<Vec<Risen>, ReadError> {
         let group_of = |has_failed| if has_failed { "5xx" } else { "4xx" };
@@ -223,7 +228,7 @@ impl<R: BulkReader> Counter<'_, R> {
         let all = Predicate::And(tests.into());
         let mut lists = Lists::default();
         self.read_from(from, &mut |reader, _| {
-            reader.scan(&all, &COLUMNS, Some(&access_lines::failed()), &mut |view, rows| {
+            reader.scan(&all, &COLUMNS, Some(&Predicate::HasFailedResponse), &mut |view, rows| {
                 for (row, has_failed) in failed_responses::classes(view, rows) {
                     let record = Occurrence::of(view, row);
                     lists.add(view.service(row), group_of(has_failed), [record].into_iter());
@@ -235,7 +240,9 @@ impl<R: BulkReader> Counter<'_, R> {
 
     fn risen(&self, lists: Lists, from: UnixNanos) -> impl Iterator<Item = Risen> {
         let lists = lists.into_sorted();
-        lists.filter_map(move |(service, _, records)| Risen::of(self, &service, records, from).ok())
+        lists.filter_map(move |(service, _, records)| {
+            Risen::of(self, &service, records, (from, FAILURE_FACTOR_MIN)).ok()
+        })
     }
 
     /// Reads all periods from a time on, in as few stretches as possible.
@@ -307,7 +314,7 @@ impl Risen {
         counter: &Counter<'_, impl BulkReader>,
         service: &str,
         mut records: Vec<Occurrence>,
-        from: UnixNanos,
+        (from, factor_min): (UnixNanos, f64),
     ) -> Result<Risen, Vec<Occurrence>> {
         let Counter { periods, traffic, of_many, .. } = *counter;
 
@@ -319,7 +326,7 @@ impl Risen {
         let test = |(at, baseline): (usize, Range<UnixNanos>)| {
             let usual = within(&records, &baseline).len() as f64 + 0.5;
             let rate = usual / baseline.end.since(baseline.start).max(1) as f64;
-            let factor_min = FACTORS_MIN[at.min(1)];
+            let factor_min = if at == 0 { factor_min } else { OLDER_FACTOR_MIN };
             let (window, _) = busiest(judged, rate, factor_min)?;
 
             // All kinds of records become more frequent after a pause.
@@ -347,6 +354,7 @@ impl Risen {
         Ok(Risen {
             service: service.to_owned(),
             name: None,
+            is_of_failures: true,
             records,
             window,
             evidence,
@@ -373,6 +381,7 @@ impl Risen {
         Risen {
             service,
             name: None,
+            is_of_failures: true,
             evidence: records.len() as f64,
             records,
             window,
@@ -409,8 +418,10 @@ fn busiest(records: &[Occurrence], rate: f64, factor_min: f64) -> Option<(Range<
         let choice = (records.len() as f64 / count).ln() + (count - 1.0).recip().min(1e3) * 4.0;
         (count >= factor_min * expected).then_some((window, evidence - choice))
     };
-    [3.0, 30.0]
+    // Each factor finds the rises near it.
+    [3.0, 30.0, 1.75]
         .into_iter()
+        .filter(|factor| *factor >= factor_min)
         .filter_map(of_factor)
         .reduce(|one, other| if other.1 > one.1 { other } else { one })
 }

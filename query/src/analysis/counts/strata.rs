@@ -16,6 +16,11 @@ use crate::search::error_records::Occurrence;
 /// The requests that are read of the busiest times of all lists, and the bounds for one list.
 const PICKS: usize = 96;
 const PICKS_OF_LIST: Range<usize> = 12..36;
+/// Failures that have grown by less than this factor need more picks to show it. So many lists get
+/// them.
+const SLIGHT_FACTOR: f64 = 4.0;
+const SLIGHT_PICKS: usize = 360;
+const SLIGHT_LISTS_MAX: usize = 3;
 /// The rest of the range gets this part of that. An earlier period gets as many as give it the same
 /// weights, and at least this part.
 const NEAR_PART: usize = 4;
@@ -55,8 +60,17 @@ impl Strata {
         let size = |list: &Risen| within(&list.records, &list.window).len();
         let large = counts.risen.iter().filter(|list| size(list) > PICKS_OF_LIST.start).count();
         let most = (PICKS / large.max(1)).clamp(PICKS_OF_LIST.start, PICKS_OF_LIST.end);
+        let is_slight = |list: &&Risen| {
+            list.is_of_failures && (size(list) as f64) < SLIGHT_FACTOR * list.usual_in(&list.window)
+        };
+        let mut slight = Vec::from_iter(counts.risen.iter().filter(is_slight));
+        slight.sort_by(|one, other| other.evidence.total_cmp(&one.evidence));
+        slight.truncate(SLIGHT_LISTS_MAX);
+
         let mut strata = Strata::default();
         for (number, list) in counts.risen.iter().enumerate() {
+            let most =
+                if slight.iter().any(|it| std::ptr::eq(*it, list)) { SLIGHT_PICKS } else { most };
             let Risen { window, records, baseline_start, .. } = list;
             let range = &periods.range;
             let near = most / NEAR_PART;

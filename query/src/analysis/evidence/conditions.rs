@@ -45,6 +45,7 @@ pub(super) fn failed(sign: FailureSign) -> String {
         FailureSign::Level => "level>=error".to_owned(),
         FailureSign::Warning => "level:warn".to_owned(),
         FailureSign::Exception => "has:exception".to_owned(),
+        FailureSign::Response => "is:failure".to_owned(),
         FailureSign::Code(code) => format!("status:{code}"),
     }
 }

@@ -67,6 +67,16 @@ fn errors_in_one_of_two_hundred_requests_are_counted_exactly() {
 }
 
 #[test]
+fn errors_that_double_are_found_in_a_sample() {
+    let (case, _) = busy(|callee, minute, lot| Fault {
+        has_failed: callee == "pay" && lot < if minute > 60.0 { 0.04 } else { 0.02 },
+        added_ms: 0,
+    });
+    let answer = case.ask(second_hour(), BUDGET);
+    assert_eq!(named(&answer), [("pay", CauseKind::Errors)], "{answer:#?}");
+}
+
+#[test]
 fn delays_in_one_of_two_hundred_requests_are_counted_exactly() {
     let added_ms = |is_hit| if is_hit { 2_000 } else { 0 };
     let case = busy(|callee, minute, lot| Fault {

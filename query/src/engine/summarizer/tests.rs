@@ -77,6 +77,10 @@ fn records(seed: u64) -> Vec<Record> {
         let minute = common.time.0 / (60 * SECOND);
         common.request_ids.iter_mut().for_each(|id| *id = format!("{id}-{minute}"));
     }
+    // Some spans fail only by their response.
+    for record in records.iter_mut().filter(|it| matches!(it, Record::Span(_))).step_by(11) {
+        common_of(record).attributes.push(("http.status_code".to_owned(), Value::Int(500)));
+    }
     records.extend((0..200).map(|_| line(&mut random)));
     for common in records.iter_mut().map(common_of) {
         let environment = text(random.pick::<&str>(&["prod", "prod", "staging"]));

@@ -74,14 +74,14 @@ impl QueryEngine {
         }
         let mut kinds = Vec::new();
         for kind in ["kind:log", "kind:span"] {
-            kinds.extend(has(of, &format!("has:error {kind}")).await?.then_some(kind));
+            kinds.extend(has(of, &format!("is:failure {kind}")).await?.then_some(kind));
         }
         // Compared with spans too, error logs would differ in every field that only logs have.
         let of = match kinds[..] {
             [kind] if of.is_empty() && has(of, &format!("-{kind}")).await? => kind,
             _ => of,
         };
-        Ok((of.to_owned(), (!kinds.is_empty()).then(|| "has:error".to_owned())))
+        Ok((of.to_owned(), (!kinds.is_empty()).then(|| "is:failure".to_owned())))
     }
 
     async fn slowest(
@@ -121,7 +121,7 @@ impl QueryEngine {
         let sides = if self.has_records(tenant, others).await? {
             let own = self.reached(tenant, scope, &of_service, plan).await?;
             let (of, pick) = self.failed(tenant, &own, "").await?;
-            sides(&own.narrowed(&of)?, pick.as_deref().unwrap_or("has:error"))?
+            sides(&own.narrowed(&of)?, pick.as_deref().unwrap_or("is:failure"))?
         } else {
             Sides { selected: plan.selected.clone(), baseline: plan.baseline.clone() }
         };

@@ -204,7 +204,7 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
             std::iter::from_fn(|| places.pop()).find_map(|at| counted[at].take())
         });
 
-        if shape.is_error || continued.is_some() {
+        if shape.sign.is_some() || continued.is_some() {
             for text in texts {
                 places_by_text.entry(text).or_default().push(counted.len());
             }
@@ -217,10 +217,17 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::search::error_records::ErrorSign;
 
-    fn read(id: u64, is_error: bool) -> Option<(Shape, Occurrence)> {
-        let shape =
-            Shape { text: String::new(), version: None, is_error, has_trace: false, label: None };
+    fn read(id: u64) -> Option<(Shape, Occurrence)> {
+        let shape = Shape {
+            text: String::new(),
+            version: None,
+            sign: Some(ErrorSign::Stated),
+            is_failed_line: false,
+            has_trace: false,
+            label: None,
+        };
         Some((shape, Occurrence { time: UnixNanos(0), id: RecordId(id), request: None }))
     }
 
@@ -229,13 +236,9 @@ mod tests {
         let texts = |text| Vec::from_iter(hashes_of_starts(text).pop());
         let exception = "java.lang.IllegalStateException: boom";
         let parts = [
-            Part { texts: texts("request failed"), read: read(0, true), ..Part::default() },
+            Part { texts: texts("request failed"), read: read(0), ..Part::default() },
             Part { texts: texts(exception), ..Part::default() },
-            Part {
-                earlier_texts: hashes_of_starts(exception),
-                read: read(2, true),
-                ..Part::default()
-            },
+            Part { earlier_texts: hashes_of_starts(exception), read: read(2), ..Part::default() },
         ];
         let counted = counted((0..).map(RecordId).zip(parts).collect());
         assert_eq!(Vec::from_iter(counted.map(|(_, record)| record.id)), [RecordId(2)]);

@@ -30,6 +30,10 @@ pub(super) struct Tally {
     pub(super) newest: Vec<Occurrence>,
     /// Those with an id. A merged group has one for each id, ascending by its hash.
     pub(super) journeys: Vec<JourneyError>,
+    /// The failed access lines without an id. Each is a request.
+    pub(super) lines_without_id: u64,
+    /// Whether failed responses were left out, because their requests have other errors.
+    pub(super) has_explained: bool,
     /// The first labels by name: one more than a title names.
     labels: BTreeSet<String>,
 }
@@ -39,6 +43,7 @@ impl Tally {
         self.count += 1;
         *self.trend.entry(bucket).or_default() += 1;
         self.see(record);
+        self.lines_without_id += u64::from(shape.is_failed_line && record.request.is_none());
         self.journeys.extend(record.request.map(|hash| JourneyError {
             hash,
             record: (record.id, record.time),
@@ -49,6 +54,8 @@ impl Tally {
 
     pub(super) fn include(&mut self, other: &Tally) {
         self.count += other.count;
+        self.lines_without_id += other.lines_without_id;
+        self.has_explained |= other.has_explained;
         self.journeys.extend(&other.journeys);
         other.labels.iter().for_each(|label| self.see_label(label));
         other.trend.iter().for_each(|(at, count)| *self.trend.entry(*at).or_default() += count);

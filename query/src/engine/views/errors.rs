@@ -7,7 +7,6 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
-use std::time::Instant;
 
 use needle_sql::{ErrorText, FRAME_START, MemoryCharge, SqlError};
 use needle_storage::model::{Record, RecordId, Tenant};
@@ -20,12 +19,12 @@ use twox_hash::XxHash3_64;
 use super::affected_requests::AffectedRequests;
 use super::continued::ContinuedErrors;
 use super::error_tally::Tally;
+use super::failed_responses::{WaitingResponses, unexplained};
 use super::field_values::first_text;
 use super::shared_requests::fold_by_requests;
 use crate::engine::QueryEngine;
 use crate::engine::context::QueryContext;
 use crate::engine::deadline::AskedRange;
-use crate::engine::probes::ProbeBudget;
 use crate::engine::sql::query_error;
 use crate::error::QueryError;
 use crate::language::{listed, regex_text};
@@ -33,7 +32,7 @@ use crate::limits::{ERROR_GROUPS, ERROR_GROUPS_MAX, FIRST_SEEN_HISTORY_NS};
 use crate::limits::{PATTERN_BUCKETS, PATTERN_BUCKETS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::plain_text::journey_id;
-use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, RemarkKind, Scope, Suggest};
+use crate::response::{ErrorGroup, ErrorsAnswer, HistogramRequest, Scope};
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{self, IS_ERROR, Occurrence, Shape, may_be_error};
 use crate::search::histogram::{self, at_most};
@@ -58,7 +57,6 @@ impl QueryEngine {
         let layout = HistogramRequest { start, end, buckets: Some(buckets), ..Default::default() };
         let range = AskedRange::of(&scope.query, start, end);
         self.answer_in_time("errors", tenant, range, move |context, start| {
-            let began = Instant::now();
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
             let all = Scope { start, ..scope.clone() };
             let continued = ContinuedErrors::of(context, &all)?;
@@ -73,26 +71,20 @@ impl QueryEngine {
                 (groups.len(), groups.iter().map(|it| it.tally.count).sum());
             let journeys = groups.iter().map(|it| (it.service.as_str(), &it.tally.journeys[..]));
             let requests = AffectedRequests::of(context, journeys, (start, end))?;
+            // A line without an id may be of a request that another service names by its id.
+            let lines = groups.iter().map(|it| it.tally.lines_without_id).sum();
+            let total_requests = requests.total.max(lines);
             groups.truncate(limit);
             let notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
-            let mut remarks = Vec::new();
-            if total == 0 && !scope.query.has_steps() {
-                let budget = ProbeBudget::of(context, Suggest::Quick, began.elapsed());
-                let failed = context.select(&scope.query, start, end)?.failed_without_error(budget);
-                // A check that did not finish says nothing, because the suggestions repeat it with
-                // more time.
-                let remark = failed.map(|failed| failed.remark);
-                remarks.extend(remark.filter(|remark| remark.kind == RemarkKind::Failed));
-            }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, &requests, buckets)?,
                 total_groups,
                 total,
-                total_requests: requests.total,
+                total_requests,
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
                 notes,
-                remarks,
+                remarks: Vec::new(),
                 completeness: completeness(&context.snapshot.coverage_of_parts()),
             })
         })
@@ -152,16 +144,41 @@ impl ShapeCounter {
         mut continued: ContinuedErrors,
         buckets: TimeBuckets,
     ) -> Result<(), QueryError> {
+        let mut responses = WaitingResponses::default();
         self.read(context, scope, &mut |tally, service, shape, records| {
+            let mut waiting = Vec::new();
             for record in records.filter(|record| !continued.keep(service, shape, *record)) {
-                tally.add(shape, record, buckets.of(record.time));
+                if WaitingResponses::may_be_explained(shape, &record) {
+                    waiting.push(record);
+                } else {
+                    tally.add(shape, record, buckets.of(record.time));
+                }
             }
+            responses.add(service, shape, waiting);
         })?;
         continued.read_first_parts(context, scope)?;
         continued.for_each_counted(|service, shape, record| {
+            if WaitingResponses::may_be_explained(shape, &record) {
+                return responses.add(service, shape, vec![record]);
+            }
             let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
             tally.expect("its record was read").add(shape, record, buckets.of(record.time));
         });
+
+        for (service, responses) in responses.into_services() {
+            let tallies = self.shapes.get_mut(&service).expect("its records were read");
+            let errors = tallies.values().flat_map(|tally| &tally.journeys);
+            responses.for_each(
+                errors.map(|it| it.hash).collect(),
+                |shape, record, is_explained| {
+                    let tally = tallies.get_mut(&shape.text).expect("its record was read");
+                    tally.has_explained |= is_explained;
+                    if !is_explained {
+                        tally.add(shape, record, buckets.of(record.time));
+                    }
+                },
+            );
+        }
         Ok(())
     }
 
@@ -191,13 +208,15 @@ impl ShapeCounter {
         let reader = Reader::new(&snapshot, &cancelled, (start, end));
         let mut charged = Ok(());
         error_records::for_each(&reader, &filter, &mut |service, shape, records| {
-            let is_wanted = charged.is_ok() && (shape.is_error || self.has_parts);
+            let is_wanted = charged.is_ok() && (shape.sign.is_some() || self.has_parts);
             let Some(first) = records.next().filter(|_| is_wanted) else { return };
             let added = self.tally(service, &shape.text).map(|tally| {
-                let before = tally.journeys.len();
                 tally.see_first(first.time, shape.version.as_deref());
-                visit(tally, service, shape, &mut std::iter::once(first).chain(records));
-                tally.journeys.len() - before
+                let mut requests = 0;
+                let all = std::iter::once(first).chain(records);
+                let mut all = all.inspect(|it| requests += usize::from(it.request.is_some()));
+                visit(tally, service, shape, &mut all);
+                requests
             });
             charged = added.and_then(|requests| self.charge.grow(requests * REQUEST_BYTES));
         })?;
@@ -312,7 +331,6 @@ fn described(
             (example.common().time, text.trace().and_then(|it| it.frames().into_iter().next()));
         let first_seen = group.tally.first.unwrap_or(last_seen);
         let message = if location.is_some() { text.title() } else { readable(&group.text) };
-        let [.., name, _] = &parts;
         let affected = requests.failures_of(group.tally.journeys.iter());
         described.push(ErrorGroup {
             id: format!(
@@ -322,13 +340,13 @@ fn described(
             kind: text.exception_type().map(str::to_owned),
             title: group
                 .tally
-                .title(&message, &operation_of(name))
+                .title(&message, &operation_of(text.operation()))
                 .unwrap_or_else(|| message.clone()),
             message,
             location,
             stack: text.trace().map(|trace| trace.0.to_owned()),
             count: group.tally.count,
-            requests: requests.requests_among(&affected),
+            requests: requests.requests_among(&affected) + group.tally.lines_without_id,
             folded_into: None,
             shared_requests: None,
             trend: (0..buckets.map_or(1, |it| it.count))
@@ -381,5 +399,9 @@ fn query_of(errors: &Scope, group: &Group) -> Result<String, QueryError> {
         true => regex_text(&group.pattern()),
         false => listed(&group.text),
     };
-    Ok(format!("{} | where error_group():{text}", errors.narrowed(&service)?.query.records_text()))
+    let mut tests = format!("error_group():{text}");
+    if group.tally.has_explained {
+        tests = format!("{tests} {}", unexplained(&service));
+    }
+    Ok(format!("{} | where {tests}", errors.narrowed(&service)?.query.records_text()))
 }

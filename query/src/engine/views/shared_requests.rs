@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use needle_storage::model::Record;
+use needle_storage::model::{Record, UnixNanos};
 
 use super::affected_requests::JourneyFailure;
 use crate::journey::first_error::ended;
@@ -20,7 +20,10 @@ const GROUPS_OF_REQUEST_MAX: usize = 32;
 /// `failures` has those of each group.
 pub(super) fn fold_by_requests(groups: &mut [ErrorGroup], failures: &[Vec<JourneyFailure>]) {
     let mut order = Vec::from_iter(0..groups.len());
-    order.sort_by_key(|at| (is_plain(&groups[*at]), ended(&groups[*at].example)));
+    order.sort_by_cached_key(|at| {
+        let group = &groups[*at];
+        (is_plain(group), reported(group, groups), matches!(group.example, Record::Span(_)))
+    });
     let journeys = |at: &usize| Vec::from_iter(failures[*at].iter().map(|it| it.journey));
     let journeys = Vec::from_iter(order.iter().map(journeys));
     let same = folded_into(&Vec::from_iter(journeys.iter().map(Vec::as_slice)));
@@ -45,6 +48,18 @@ fn shared_journeys(own: &[JourneyFailure], other: &[JourneyFailure]) -> u64 {
     let is_shared =
         |it: &&JourneyFailure| other.binary_search_by_key(&it.journey, |it| it.journey).is_ok();
     own.iter().filter(is_shared).count() as u64
+}
+
+/// When the newest error of a group was reported. An exception in a log counts like an event of its
+/// span, so it is not later than the end of that.
+fn reported(group: &ErrorGroup, all: &[ErrorGroup]) -> UnixNanos {
+    let own = group.example.common();
+    let is_its_span = |other: &&Record| {
+        let ids = (other.common().trace_id, other.common().span_id);
+        matches!(other, Record::Span(_)) && ids.1.is_some() && ids == (own.trace_id, own.span_id)
+    };
+    let spans = all.iter().map(|other| &other.example).filter(is_its_span);
+    spans.filter(|_| !is_plain(group)).map(ended).fold(ended(&group.example), UnixNanos::min)
 }
 
 fn is_plain(group: &ErrorGroup) -> bool {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use indexmap::IndexSet;
 use needle_storage::model::{RecordId, RecordsView, Severity, UnixNanos, column};
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Field, FieldTest, Predicate};
 use needle_storage::{
     FoundTemplates, LogTemplate, ReadError, RecordPlace, RollupContent, TemplateCounts,
     TemplateScan, TemplateStats, TimeBuckets, mask,
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cell, Cells, Dimensions, Question, Slots, decode, encode};
 
-const FILE: &str = "patterns.3";
+const FILE: &str = "patterns.4";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the templates of one rollup. With more, it gets no table.
@@ -63,7 +63,8 @@ pub(crate) fn write(
             cells.give_up();
         }
     };
-    cells.scan(reader, &Predicate::All, (&[column::BODY, column::RECORD_ID], None), &mut add)?;
+    let messages = Predicate::Field { field: Field::Message, test: FieldTest::Exists };
+    cells.scan(reader, &Predicate::All, (&[column::RECORD_ID], Some(&messages)), &mut add)?;
     let payloads: Vec<Vec<u8>> = by_cell.into_iter().map(payload).collect();
     files.extend(cells.finish(&payloads).map(|file| (FILE.to_owned(), file)));
     Ok(())

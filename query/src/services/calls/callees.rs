@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use needle_storage::model::{CanonicalId, RecordsView, StatusCode, TraceId, UnixNanos, column};
+use needle_storage::model::{CanonicalId, RecordsView, TraceId, UnixNanos, column};
 use needle_storage::{IdScan, ReadError};
 use serde::{Deserialize, Serialize};
 
@@ -31,9 +31,12 @@ pub(super) struct Examples {
 }
 
 impl Examples {
-    pub(super) fn of_row(view: &RecordsView<'_>, row: usize) -> Option<Examples> {
+    pub(super) fn of_row(
+        view: &RecordsView<'_>,
+        row: usize,
+        have_failed: bool,
+    ) -> Option<Examples> {
         let call = (view.time(row), (view.trace_id(row)?.0, view.span_id(row)?.0));
-        let have_failed = view.status(row) == Some(StatusCode::ERROR);
         Some(Examples { have_failed, first: call, last: call })
     }
 

@@ -7,8 +7,9 @@ use indexmap::{IndexMap, IndexSet};
 use needle_storage::model::conventions::{
     Convention, DATABASE_SYSTEM, INPUT_TOKENS, OUTPUT_TOKENS,
 };
+use needle_storage::model::failure::{FailureReader, IS_FAILURE};
 use needle_storage::model::labels::{Derived, LabelSource, LabelSourceReader, Target, TargetKind};
-use needle_storage::model::{RecordsView, Signal, SpanKind, StatusCode, TraceId, column};
+use needle_storage::model::{RecordsView, Signal, SpanKind, TraceId, column};
 use needle_storage::predicate::{Comparison, Field, FieldReader, FieldTest, Predicate};
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
@@ -20,10 +21,9 @@ use crate::limits::{CALL_ENTRIES_MAX, CALL_LABEL_BYTES_MAX, CALL_STATEMENTS_AT_O
 use crate::rollups::sketch::SketchBuilder;
 use crate::stitch::duplicate_statements::{Statement, Text, duplicates, product_of};
 
-pub(super) const COLUMNS: [&str; 8] = [
+pub(super) const COLUMNS: [&str; 7] = [
     column::SERVICE_NAME,
     column::TRACE_ID,
-    column::STATUS_CODE,
     column::DURATION,
     column::SCOPE,
     column::TIMESTAMP,
@@ -37,7 +37,7 @@ pub(super) struct CallFields {
     is_background: Predicate,
     /// The input tokens and the output tokens.
     tokens: [[Field; 1]; 2],
-    /// It needs the columns of all of them, and those of labels.
+    /// It needs the columns of all of them, and those of labels and failures.
     pub(super) columns: Predicate,
 }
 
@@ -53,7 +53,7 @@ pub(super) static FIELDS: LazyLock<CallFields> = LazyLock::new(|| {
     CallFields {
         is_call: Predicate::And(vec![Predicate::Signal(Signal::Spans), Predicate::Or(kinds)]),
         is_background: background_calls(),
-        columns: Predicate::Or(read.chain([background_calls()]).collect()),
+        columns: Predicate::Or(read.chain([background_calls(), IS_FAILURE.clone()]).collect()),
         tokens: tokens.map(|field| [field]),
     }
 });
@@ -171,6 +171,7 @@ impl CallCounter {
     /// Counts some calls, each in its group.
     pub(super) fn add(&mut self, view: &RecordsView<'_>, rows: &[u32], groups: &[u32]) {
         let sources = LabelSourceReader::new(view);
+        let failures = FailureReader::new(view);
         let mut tokens = FIELDS.tokens.each_ref().map(|field| FieldReader::new(field, view));
         let mut background = FIELDS.is_background.select(view, rows).into_iter().peekable();
         let mut known: HashMap<_, usize, ahash::RandomState> = HashMap::default();
@@ -183,7 +184,7 @@ impl CallCounter {
             let slot = self.entries.entry((*group, number));
             let entry = slot.index();
             slot.or_default();
-            let has_failed = view.status(row) == Some(StatusCode::ERROR);
+            let has_failed = failures.is_failure(row);
             let mut call = Totals::of_call(view.duration_ns(row).unwrap_or(0), has_failed);
             match (self.keys[number].target_kind(), view.trace_id(row).zip(view.span_id(row))) {
                 (Some(TargetKind::Database | TargetKind::Cache), Some((trace_id, id))) => {
@@ -207,7 +208,7 @@ impl CallCounter {
                     call.tokens = tokens.each_mut().map(|reader| reader.text(row)?.parse().ok());
                 }
                 (Some(TargetKind::Endpoint | TargetKind::Queue), _) => {
-                    call.examples = Examples::of_row(view, row);
+                    call.examples = Examples::of_row(view, row, has_failed);
                 }
                 _ => {}
             }

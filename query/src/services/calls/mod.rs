@@ -26,8 +26,8 @@ use crate::rollups::durations::{Durations, ExactBudget, exact_max};
 use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
-/// A change of labels, targets or statement patterns needs a new number.
-const FILE: &str = "calls.3";
+/// A change of labels, targets, statement patterns or failures needs a new number.
+const FILE: &str = "calls.4";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: false, kind: false, name: false };
 

@@ -74,8 +74,7 @@ fn count_journey(
         };
         let waits = caller.kind == SpanKind::CLIENT;
         let call = Call {
-            failed: node.log_errors > 0
-                || node.status == StatusCode::ERROR
+            failed: node.status == StatusCode::ERROR
                 || (waits && caller.status == StatusCode::ERROR),
             duration_ns: if waits { caller.duration_ns } else { node.duration_ns },
             confidence: inference.confidence,

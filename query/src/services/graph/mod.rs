@@ -115,7 +115,7 @@ fn count_calls(
         start: scope.start,
         end: scope.end,
         columns: &spans::COLUMNS,
-        attributes: &peers::scanned_keys(),
+        attributes: &spans::scanned_keys(),
         also: filter,
     };
     let mut scopes_of = |view: &RecordsView<'_>, rows: &[u32]| {

@@ -1,12 +1,11 @@
 //! Finds the calls between spans and their parents.
 
-use needle_storage::model::{
-    RecordId, RecordsView, SpanId, SpanKind, StatusCode, TraceId, UnixNanos, column,
-};
+use needle_storage::model::failure::{FailedResponse, FailureReader};
+use needle_storage::model::{RecordId, RecordsView, SpanId, SpanKind, TraceId, UnixNanos, column};
 use needle_storage::{ColumnScan, ReadError};
 
 use super::edges::{Call, Edges, Pair, Target};
-use super::peers::{PeerNumber, PeerReader};
+use super::peers::{self, PeerNumber, PeerReader};
 use super::traces::TraceGroups;
 use crate::rollups::reader::Visit;
 use crate::rollups::totals::serves_request;
@@ -28,6 +27,11 @@ pub(super) const COLUMNS: [&str; 10] = [
     column::STATUS_CODE,
     column::DURATION,
 ];
+
+/// The attributes that are read.
+pub(super) fn scanned_keys() -> Vec<&'static str> {
+    peers::scanned_keys().into_iter().chain(FailedResponse::span_keys()).collect()
+}
 
 /// The fields of a span that are needed to find its parent. Sorting by them puts copies next to
 /// each other.
@@ -76,6 +80,7 @@ struct SpanReader<'v, 'a> {
     /// The number of each service, by its code in the view.
     services: Vec<Option<u32>>,
     peers: PeerReader<'v, 'a>,
+    failures: FailureReader<'v, 'a>,
 }
 
 impl<'v, 'a> SpanReader<'v, 'a> {
@@ -84,7 +89,13 @@ impl<'v, 'a> SpanReader<'v, 'a> {
         let given = rows.iter().zip(of_rows.unwrap_or_default());
         given.for_each(|(row, scope)| scopes[*row as usize] = scope);
         let services = vec![None; view.services().map_or(0, |names| names.texts())];
-        SpanReader { view, scopes, services, peers: PeerReader::new(view) }
+        SpanReader {
+            view,
+            scopes,
+            services,
+            peers: PeerReader::new(view),
+            failures: FailureReader::new(view),
+        }
     }
 
     fn span(&mut self, row: usize, edges: &mut Edges) -> Option<Span> {
@@ -106,7 +117,7 @@ impl<'v, 'a> SpanReader<'v, 'a> {
             parent: view.parent_span_id(row),
             peer: None,
             duration_ns: view.duration_ns(row).unwrap_or(0),
-            failed: view.status(row) == Some(StatusCode::ERROR),
+            failed: self.failures.is_failure(row),
             time: view.time(row),
             scope: self.scopes[row],
         };

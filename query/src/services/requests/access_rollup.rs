@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_storage::model::failure::FailureReader;
 use needle_storage::model::{RecordsView, Signal, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, ReadError, Rollup, RollupContent, TimeBuckets};
@@ -11,12 +12,13 @@ use super::Count;
 use super::by_service::{ByService, of_services};
 use crate::rollups::reader::Reader;
 use crate::rollups::sketch::SketchBuilder;
-use crate::rollups::totals::{HAS_DURATION, Total, widened};
+use crate::rollups::totals::{DURATION_AND_FAILURE, Total, widened};
 use crate::rollups::{Cells, Dimensions, Question, Rest, Slots, decode, encode};
 use crate::stitch::access_lines;
 
-/// It has slots of a minute. A change of [`access_lines::all`] needs a new number.
-const FILE: &str = "access.3";
+/// It has slots of a minute. A change of [`access_lines::all`] or of what a failure is needs a
+/// new number.
+const FILE: &str = "access.4";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 
@@ -42,7 +44,6 @@ impl Lines {
 #[derive(Serialize, Deserialize)]
 struct StoredLines<'a> {
     is_inbound: bool,
-    failed: bool,
     #[serde(borrow)]
     total: Total<'a>,
 }
@@ -50,6 +51,7 @@ struct StoredLines<'a> {
 #[derive(Clone, Default)]
 struct Counted {
     rows: u64,
+    failed: u64,
     times: Option<(UnixNanos, UnixNanos)>,
     sketch: SketchBuilder,
 }
@@ -60,20 +62,20 @@ pub(crate) fn write(
     slots: Slots,
     files: &mut RollupContent,
 ) -> Result<(), ReadError> {
-    let (inbound, failed) = (access_lines::inbound(), access_lines::failed());
-    let also = Predicate::And(vec![inbound.clone(), failed.clone(), HAS_DURATION.clone()]);
+    let inbound = access_lines::inbound();
+    let also = Predicate::And(vec![inbound.clone(), DURATION_AND_FAILURE.clone()]);
     let mut cells = Cells::new(DIMENSIONS, slots.minutes());
-    // For each cell by whether they are inbound, and whether they have failed.
-    let mut by_cell: Vec<[[Counted; 2]; 2]> = Vec::new();
+    // For each cell by whether they are inbound.
+    let mut by_cell: Vec<[Counted; 2]> = Vec::new();
     let mut add = |cells: &mut Cells, view: &RecordsView<'_>, rows: &[u32], numbers: &[u32]| {
         by_cell.resize_with(cells.len(), Default::default);
-        let (inbound, failed) = (inbound.select(view, rows), failed.select(view, rows));
-        let (mut inbound, mut failed) = (inbound.iter().peekable(), failed.iter().peekable());
+        let mut inbound = inbound.select(view, rows).into_iter().peekable();
+        let failures = FailureReader::new(view);
         let durations = DurationReader::new(view);
         for (row, cell) in rows.iter().zip(numbers) {
-            let [is_inbound, has_failed] =
-                [&mut inbound, &mut failed].map(|it| usize::from(it.next_if_eq(&row).is_some()));
-            let counted = &mut by_cell[*cell as usize][is_inbound][has_failed];
+            let is_inbound = inbound.next_if_eq(row).is_some();
+            let counted = &mut by_cell[*cell as usize][usize::from(is_inbound)];
+            counted.failed += u64::from(failures.response(*row as usize).is_some());
             let time = view.time(*row as usize);
             (counted.rows, counted.times) =
                 (counted.rows + 1, widened(counted.times, Some((time, time))));
@@ -86,14 +88,14 @@ pub(crate) fn write(
     Ok(())
 }
 
-fn payload(cell: [[Counted; 2]; 2]) -> Vec<u8> {
-    let counted = (0..).zip(cell.into_iter().flatten()).filter(|(_, it)| it.rows > 0);
-    let counted: Vec<_> =
-        counted.map(|(at, it)| (at, it.rows, it.times, it.sketch.finish())).collect();
-    let stored = counted.iter().map(|(at, rows, times, sketch)| StoredLines {
-        is_inbound: at / 2 == 1,
-        failed: at % 2 == 1,
-        total: Total { rows: *rows, times: *times, sketch },
+fn payload(cell: [Counted; 2]) -> Vec<u8> {
+    let counted = [false, true].into_iter().zip(cell).filter(|(_, it)| it.rows > 0);
+    let counted: Vec<_> = counted
+        .map(|(is_inbound, it)| (is_inbound, it.rows, it.failed, it.times, it.sketch.finish()))
+        .collect();
+    let stored = counted.iter().map(|(is_inbound, rows, failed, times, sketch)| StoredLines {
+        is_inbound: *is_inbound,
+        total: Total { rows: *rows, failed: *failed, times: *times, sketch },
     });
     encode(&stored.collect::<Vec<_>>())
 }
@@ -105,8 +107,8 @@ pub(super) struct LineQuery<'a> {
     pub(super) predicate: &'a Predicate,
 }
 
-/// Receives lines of a service, a time in their bucket, and whether they have failed.
-type TotalVisitor<'a> = dyn FnMut(&str, UnixNanos, bool, Total<'_>) + 'a;
+/// Receives lines of a service, and a time in their bucket.
+type TotalVisitor<'a> = dyn FnMut(&str, UnixNanos, Total<'_>) + 'a;
 
 impl LineQuery<'_> {
     /// Their number, for each of the services that has any.
@@ -114,14 +116,14 @@ impl LineQuery<'_> {
         let mut counts = ByService::<Count>::default();
         if !self.services.is_empty() {
             let rollups = (reader.rollups()?, TimeBuckets::ONE);
-            let rest = self.ask(reader, rollups, &mut |name, _, failed, total| {
-                counts.get_mut(name).add(total.rows, failed);
+            let rest = self.ask(reader, rollups, &mut |name, _, total| {
+                counts.get_mut(name).add_part(total.into());
             })?;
-            let failed = access_lines::failed();
-            self.scan(reader, &rest, &[column::SERVICE_NAME], Some(&failed), &mut |view, rows| {
-                let failed = failed.select(view, rows);
+            let also = Some(&Predicate::HasFailedResponse);
+            self.scan(reader, &rest, &[column::SERVICE_NAME], also, &mut |view, rows| {
+                let failures = FailureReader::new(view);
                 counts.for_each(view, rows, |count, row| {
-                    count.add(1, failed.binary_search(&(row as u32)).is_ok());
+                    count.add_part(Count::single(failures.response(row).is_some()));
                 });
             })?;
         }
@@ -142,7 +144,7 @@ impl LineQuery<'_> {
         question.ask(reader.snapshot, rollups, reader.cancelled, &mut |cell| {
             let stored = decode::<Vec<StoredLines<'_>>>(cell.payload).into_iter();
             for lines in stored.filter(|it| it.is_inbound || self.lines == Lines::All) {
-                take(&cell.scope.service, cell.time, lines.failed, lines.total);
+                take(&cell.scope.service, cell.time, lines.total);
             }
         })
     }

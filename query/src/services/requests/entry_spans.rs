@@ -3,7 +3,8 @@
 
 use std::collections::HashSet;
 
-use needle_storage::model::{RecordsView, SpanId, StatusCode, TraceId, column};
+use needle_storage::model::failure::{FailureReader, IS_FAILURE};
+use needle_storage::model::{RecordsView, SpanId, TraceId, column};
 use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
@@ -15,7 +16,7 @@ use crate::rollups::reader::Reader;
 /// How long before a window the parent of a span may begin: a day.
 const PARENT_AGE_MAX_NS: i64 = 86_400_000_000_000;
 
-const COLUMNS: [&str; 9] = [
+const COLUMNS: [&str; 8] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
@@ -23,7 +24,6 @@ const COLUMNS: [&str; 9] = [
     column::SPAN_ID,
     column::PARENT_SPAN_ID,
     column::KIND,
-    column::STATUS_CODE,
     column::DURATION,
 ];
 
@@ -40,11 +40,14 @@ pub(super) fn within(
         end: end_after(reader, &window, 0),
         columns: &COLUMNS,
         attributes: &[],
-        also: None,
+        also: Some(&IS_FAILURE),
     };
     let mut services = ByService::<Spans>::default();
     let mut add = |view: &RecordsView<'_>, rows: &[u32]| {
-        services.for_each(view, rows, |spans, row| spans.add(view, row, &window));
+        let failures = FailureReader::new(view);
+        services.for_each(view, rows, |spans, row| {
+            spans.add(view, row, failures.is_failure(row), &window)
+        });
     };
     reader.run(&scan, &mut add)?;
     // An earlier span is a parent only if it lasts into the window.
@@ -67,7 +70,7 @@ struct Spans {
 }
 
 impl Spans {
-    fn add(&mut self, view: &RecordsView<'_>, row: usize, window: &Window) {
+    fn add(&mut self, view: &RecordsView<'_>, row: usize, failed: bool, window: &Window) {
         let (trace_id, span_id) = (view.trace_id(row), view.span_id(row));
         self.ids.extend(trace_id.zip(span_id));
         let time = view.time(row);
@@ -77,7 +80,7 @@ impl Spans {
                 record_id: view.record_id(row),
                 time,
                 duration_ns: view.duration_ns(row),
-                failed: view.status(row) == Some(StatusCode::ERROR),
+                failed,
             };
             self.candidates.push((trace_id.zip(parent), request));
         }

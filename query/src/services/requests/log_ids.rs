@@ -1,12 +1,13 @@
 //! Finds the requests of services that only log: the logs of a service with one request id.
 //!
 //! Logs with only a trace id belong to the request of the service that has the same trace. If there
-//! is none, they are a request of their own. A request has failed if one of its logs is an error.
+//! is none, they are a request of their own. A request has failed if one of its logs is a failure.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
+use needle_storage::model::failure::FailureReader;
 use needle_storage::model::{CanonicalId, RecordsView, TraceId, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, PartialResult, ReadError};
@@ -15,13 +16,12 @@ use super::by_service::ByService;
 use super::windows::{MARGIN_NS, Window, end_after};
 use super::{Batch, Request};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::HAS_DURATION;
+use crate::rollups::totals::DURATION_AND_FAILURE;
 
-const COLUMNS: [&str; 6] = [
+const COLUMNS: [&str; 5] = [
     column::RECORD_ID,
     column::TIMESTAMP,
     column::SERVICE_NAME,
-    column::SEVERITY_NUMBER,
     column::TRACE_ID,
     column::REQUEST_ID,
 ];
@@ -38,7 +38,7 @@ pub(super) fn within(
         end: end_after(reader, &window, MARGIN_NS),
         columns: &COLUMNS,
         attributes: &[],
-        also: Some(&HAS_DURATION),
+        also: Some(&DURATION_AND_FAILURE),
     };
     let mut services = ByService::<Groups>::default();
     let take = &mut |part: &ByService<Groups>| {
@@ -58,7 +58,10 @@ pub(super) fn within(
 impl PartialResult for ByService<Groups> {
     fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         let durations = DurationReader::new(view);
-        self.for_each(view, rows, |groups, row| groups.add(view, row, durations.get(row)));
+        let failures = FailureReader::new(view);
+        self.for_each(view, rows, |groups, row| {
+            groups.add(view, row, durations.get(row), failures.is_failure(row));
+        });
     }
 
     fn finish(&mut self) -> usize {
@@ -77,7 +80,7 @@ struct Group {
 
 impl Group {
     /// Chooses the log with the longest duration, so that `duration` is that of the whole request.
-    /// Without durations it chooses the first error, or else the first log.
+    /// Without durations it chooses the first failure, or else the first log.
     fn merge(&mut self, other: Group) {
         let rank =
             |log: &Request| (log.duration_ns, log.failed, Reverse((log.time, log.record_id)));
@@ -98,8 +101,8 @@ struct Groups {
 }
 
 impl Groups {
-    fn add(&mut self, view: &RecordsView<'_>, row: usize, duration_ns: Option<i64>) {
-        let (time, failed) = (view.time(row), view.severity(row).is_error());
+    fn add(&mut self, view: &RecordsView<'_>, row: usize, duration_ns: Option<i64>, failed: bool) {
+        let time = view.time(row);
         let chosen = Request { record_id: view.record_id(row), time, duration_ns, failed };
         let log = Group { first: time, chosen, failed };
         match (view.request_id(row).and_then(CanonicalId::of), view.trace_id(row)) {

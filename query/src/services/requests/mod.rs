@@ -1,9 +1,12 @@
-//! Defines what a request of a service is, and when it has failed.
+//! Defines what a request of a service is.
 //!
 //! One record stands for each request. A service has one *source* of requests in a time range: the
 //! first [`RequestSource`](crate::RequestSource) that it has records for. So a request with a span
 //! and an access line counts once. Spans may be only a sample, so logs with more requests can
 //! take their place. The source never depends on the filter of a query.
+//!
+//! A request has failed if its span is a [failure](needle_storage::model::failure), or if the
+//! response in its access line has failed. With neither, it has if one of its logs is a failure.
 
 pub(crate) mod access_rollup;
 mod by_service;
@@ -19,14 +22,13 @@ mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{
-    RecordId, RecordsView, Severity, Signal, SpanKind, StatusCode, UnixNanos, column,
-};
+use needle_storage::model::failure::{FailureReader, IS_FAILURE};
+use needle_storage::model::{RecordId, RecordsView, Signal, SpanKind, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, Predicate};
 use needle_storage::{ColumnScan, PartialResult, ReadError};
 
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{SERVICES_FILES, Total, serves_request};
+use crate::rollups::totals::{SERVICES_FILE, Total, serves_request};
 use crate::rollups::{Cell, Question, decode};
 use by_service::ByService;
 pub(crate) use by_service::of_services;
@@ -46,18 +48,17 @@ pub(crate) fn served_spans(failed: bool) -> Predicate {
     let equals = |field, text| Predicate::compare(field, Comparison::Equal, text);
     let kinds = ["server", "consumer"].map(|kind| equals(Field::SpanKind, kind));
     let mut all = vec![Predicate::Signal(Signal::Spans), Predicate::Or(kinds.into())];
-    all.extend(failed.then(|| equals(Field::Status, "error")));
+    all.extend(failed.then(|| IS_FAILURE.clone()));
     Predicate::And(all)
 }
 
 /// How many records of each kind a service has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sent {
-    /// Server and consumer spans, of which those with the status `error` have failed.
+    /// Server and consumer spans.
     pub(crate) served: Count,
     has_failed_consumer: bool,
     possible_entries: bool,
-    /// Logs, of which those with an error level count as failed.
     logs: Count,
     records: u64,
 }
@@ -75,22 +76,25 @@ impl Count {
         self.failed += part.failed;
     }
 
-    fn add(&mut self, count: u64, have_failed: bool) {
-        self.all += count;
-        self.failed += if have_failed { count } else { 0 };
+    fn single(has_failed: bool) -> Count {
+        Count { all: 1, failed: u64::from(has_failed) }
+    }
+}
+
+impl From<Total<'_>> for Count {
+    fn from(total: Total<'_>) -> Count {
+        Count { all: total.rows, failed: total.failed }
     }
 }
 
 impl Sent {
-    /// Adds a row of a view that has the columns of span kinds, statuses and levels.
-    pub(crate) fn add(&mut self, view: &RecordsView<'_>, row: usize) {
-        match view.signal {
-            Signal::Logs => self.add_logs(view.severity(row), 1),
-            Signal::Spans => {
-                let status = view.status(row).unwrap_or_default();
-                self.add_spans(view.kind(row).unwrap_or_default(), status, 1);
-            }
-        }
+    /// Adds a row of a view that has the column of span kinds.
+    pub(crate) fn add(&mut self, view: &RecordsView<'_>, row: usize, has_failed: bool) {
+        self.add_records(
+            view.signal,
+            view.kind(row).unwrap_or_default(),
+            Count::single(has_failed),
+        );
     }
 
     /// Adds what it has sent in other records.
@@ -103,26 +107,20 @@ impl Sent {
     }
 
     /// Adds the records of a cell of a rollup.
-    pub(crate) fn add_cell(&mut self, cell: &Cell<'_>, count: u64) {
-        match cell.signal {
-            Signal::Logs => self.add_logs(Severity(cell.scope.severity), count),
-            Signal::Spans => {
-                self.add_spans(SpanKind(cell.scope.kind), StatusCode(cell.scope.status), count);
-            }
+    pub(crate) fn add_cell(&mut self, cell: &Cell<'_>, total: Total<'_>) {
+        self.add_records(cell.signal, SpanKind(cell.scope.kind), total.into());
+    }
+
+    fn add_records(&mut self, signal: Signal, kind: SpanKind, count: Count) {
+        self.records += count.all;
+        if signal == Signal::Logs {
+            self.logs.add_part(count);
+        } else if serves_request(kind) {
+            self.served.add_part(count);
+            self.has_failed_consumer |= count.failed > 0 && kind == SpanKind::CONSUMER;
+        } else {
+            self.possible_entries |= may_be_entry(kind);
         }
-    }
-
-    fn add_logs(&mut self, severity: Severity, count: u64) {
-        self.records += count;
-        self.logs.add(count, severity.is_error());
-    }
-
-    fn add_spans(&mut self, kind: SpanKind, status: StatusCode, count: u64) {
-        self.records += count;
-        let has_failed = status == StatusCode::ERROR;
-        self.served.add(if serves_request(kind) { count } else { 0 }, has_failed);
-        self.has_failed_consumer |= has_failed && kind == SpanKind::CONSUMER;
-        self.possible_entries |= may_be_entry(kind);
     }
 }
 
@@ -133,15 +131,13 @@ pub(crate) type Census = BTreeMap<String, Sent>;
 fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadError> {
     let mut sent = ByService::<Sent>::default();
     let predicates = [predicate];
-    let question = Question::new(&SERVICES_FILES, &predicates, reader.range());
+    let question = Question::new(&[SERVICES_FILE], &predicates, reader.range());
     let rest = question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
-        let Total { rows, .. } = decode(cell.payload);
-        sent.get_mut(&cell.scope.service).add_cell(&cell, rows);
+        sent.get_mut(&cell.scope.service).add_cell(&cell, decode(cell.payload));
     })?;
-    let columns =
-        &[column::SERVICE_NAME, column::KIND, column::STATUS_CODE, column::SEVERITY_NUMBER];
-    let scan =
-        ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also: None };
+    let columns = &[column::SERVICE_NAME, column::KIND];
+    let also = Some(&*IS_FAILURE);
+    let scan = ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also };
     rest.scan_partial_results(reader, &scan, &mut |part: &ByService<Sent>| {
         part.iter().for_each(|(name, own)| sent.get_mut(name).add_part(own));
     })?;
@@ -150,7 +146,8 @@ fn census(reader: &Reader<'_>, predicate: &Predicate) -> Result<Census, ReadErro
 
 impl PartialResult for ByService<Sent> {
     fn add(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
-        self.for_each(view, rows, |sent, row| sent.add(view, row));
+        let failures = FailureReader::new(view);
+        self.for_each(view, rows, |sent, row| sent.add(view, row, failures.is_failure(row)));
     }
 
     fn finish(&mut self) -> usize {

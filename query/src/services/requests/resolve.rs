@@ -9,7 +9,6 @@ use super::{Batch, census};
 use crate::error::QueryError;
 use crate::limits::REQUESTS_LISTED_MAX;
 use crate::rollups::reader::Reader;
-use crate::stitch::access_lines;
 
 /// The requests in a time range.
 #[derive(Debug)]
@@ -37,7 +36,7 @@ pub(crate) fn resolve(reader: &Reader<'_>, filter: &Predicate) -> Result<Resolve
     })?;
     let requests = |only_failed: bool| {
         let lines = sources.access_lines().map(|lines| {
-            let failed = only_failed.then(access_lines::failed);
+            let failed = only_failed.then_some(Predicate::HasFailedResponse);
             Predicate::And(std::iter::once(lines).chain(failed).collect())
         });
         let wanted = listed.iter().filter(|(_, _, failed)| *failed || !only_failed);

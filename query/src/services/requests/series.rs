@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use needle_sql::steps::{TotalsBy, TotalsRow, WantedTotals};
-use needle_storage::model::{RecordsView, Signal, StatusCode, column};
+use needle_storage::model::failure::IS_FAILURE;
+use needle_storage::model::{RecordsView, Signal, column};
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ColumnScan, ReadError};
 
@@ -15,7 +16,7 @@ use crate::limits::SERIES_CELLS_MAX;
 use crate::response::RequestSource;
 use crate::rollups::durations::{ExactBudget, exact_max};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILES, Total, has_durations};
+use crate::rollups::totals::{HAS_DURATION, MINUTES_FILE, SERVICES_FILE, Total, has_durations};
 use crate::rollups::{Question, Scope, decode};
 
 /// The rows of an aggregation.
@@ -30,6 +31,8 @@ pub(crate) struct Series {
 /// The groups so far, by value. A record without a value is in the group of the empty text.
 #[derive(Default)]
 struct Groups {
+    /// Whether only failures count. No scope of a cell tells them, but its total does.
+    only_failed: bool,
     by_value: ByService<Buckets>,
     budget: ExactBudget,
 }
@@ -51,11 +54,12 @@ pub(crate) fn series(
     {
         return Ok(None);
     }
-    let mut groups = Groups::default();
+    let no_groups = || Groups { only_failed: requests == Some(true), ..Groups::default() };
+    let mut groups = no_groups();
     let served = |spans: Option<Predicate>| {
         Predicate::And(spans.into_iter().chain([filter.clone()]).collect())
     };
-    if !groups.add_records(reader, &served(requests.map(served_spans)), wanted)? {
+    if !groups.add_records(reader, &served(requests.map(|_| served_spans(false))), wanted)? {
         return Ok(None);
     }
     let Some(only_failed) = requests else {
@@ -70,8 +74,8 @@ pub(crate) fn series(
         return Ok(None);
     }
     if !sources.sampled.is_empty() {
-        groups = Groups::default();
-        if !groups.add_records(reader, &served(Some(sources.server_spans(only_failed))), wanted)? {
+        groups = no_groups();
+        if !groups.add_records(reader, &served(Some(sources.server_spans(false))), wanted)? {
             return Ok(None);
         }
     }
@@ -114,24 +118,24 @@ impl Groups {
                 && (!by_operation || scope.name.is_some())
         };
         let predicates = [predicate];
-        let files = [&SERVICES_FILES[..], &[MINUTES_FILE]].concat();
+        let files = [SERVICES_FILE, MINUTES_FILE];
         let question = Question::new(&files, &predicates, reader.range());
         let question = Question { buckets: wanted.buckets, is_enough: &is_enough, ..question };
         let mut cells = 0;
         let rest =
             question.ask(reader.snapshot, reader.rollups()?, reader.cancelled, &mut |cell| {
                 let total: Total<'_> = decode(cell.payload);
-                let total =
-                    Total { sketch: if has_percentiles { total.sketch } else { &[] }, ..total };
+                let rows = if self.only_failed { total.failed } else { total.rows };
+                let sketch = if has_percentiles { total.sketch } else { &[] };
                 let value = value_of(wanted.by, &cell.scope.service, cell.scope.name.as_deref());
-                if cells <= SERIES_CELLS_MAX {
+                if rows > 0 && cells <= SERIES_CELLS_MAX {
                     let tally = self
                         .by_value
                         .get_mut(value)
                         .entry(wanted.buckets.of(cell.time))
                         .or_default();
                     cells += usize::from(tally.count == 0);
-                    tally.add_total(total, false, &mut self.budget);
+                    tally.add_total(Total { rows, sketch, ..total }, &mut self.budget);
                 }
             })?;
         if !rest.is_reduced || cells > SERIES_CELLS_MAX {
@@ -139,6 +143,8 @@ impl Groups {
         }
         let columns = &[column::TIMESTAMP, column::SERVICE_NAME, column::NAME];
         let also = has_percentiles.then_some(&HAS_DURATION);
+        let failed = self.only_failed.then(|| IS_FAILURE.clone());
+        let predicate = &Predicate::And(std::iter::once(predicate.clone()).chain(failed).collect());
         let scan = ColumnScan { predicate, start: None, end: None, columns, attributes: &[], also };
         let mut is_supported = true;
         rest.scan_columns(reader, &scan, &mut |view, rows| {
@@ -160,8 +166,7 @@ impl Groups {
                 (view.time(row), value_of(wanted.by, view.service(row), view.name(row)));
             let tally = self.by_value.get_mut(value).entry(wanted.buckets.of(time)).or_default();
             new += usize::from(tally.count == 0);
-            let failed = view.status(row) == Some(StatusCode::ERROR);
-            tally.add(time, failed, durations.get(row), &mut self.budget);
+            tally.add(time, self.only_failed, durations.get(row), &mut self.budget);
         }
         new
     }

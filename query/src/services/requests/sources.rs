@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{Severity, Signal};
+use needle_storage::model::Signal;
+use needle_storage::model::failure::IS_FAILURE;
 use needle_storage::predicate::{Comparison, Field, IdKind, IdTest, Predicate};
 use needle_storage::{FoundRecords, ReadError, Search};
 
@@ -12,7 +13,6 @@ use super::windows::windows;
 use super::{Batch, Census, Count, Sent, entry_spans, log_ids, served_spans};
 use crate::response::RequestSource;
 use crate::rollups::reader::Reader;
-use crate::stitch::access_lines;
 
 /// So many requests show the failures of a service, also in a sample.
 const CONCLUSIVE_MIN: u64 = 10_000;
@@ -73,13 +73,22 @@ fn lacks_failures(of_spans: Count, lines: Count) -> bool {
     lines.all > of_spans.all + margin && lines.failed > of_spans.failed
 }
 
+/// Whether access lines are of the same requests as some spans, and show failures that these do not
+/// state. A span may lack both its status and the code of its response.
+fn hides_failures(of_spans: Count, lines: Count) -> bool {
+    lines.all + of_spans.all / 10 >= of_spans.all && lines.failed > 2 * of_spans.failed
+}
+
+/// The failed spans that are no calls.
+fn failed_work() -> Predicate {
+    let calls = ["client", "producer"];
+    let calls = calls.map(|kind| Predicate::compare(Field::SpanKind, Comparison::Equal, kind));
+    Predicate::And(vec![IS_FAILURE.clone(), Predicate::Not(Box::new(Predicate::Or(calls.into())))])
+}
+
 /// The records with a request id or a trace id.
 pub(crate) fn has_id() -> Predicate {
     Predicate::Or([IdKind::Request, IdKind::Trace].map(Predicate::HasId).into())
-}
-
-fn is_error() -> Predicate {
-    Predicate::compare(Field::Severity, Comparison::GreaterOrEqual, &Severity::ERROR.0.to_string())
 }
 
 /// The note for the services whose access lines have more failures than their spans, or many more
@@ -187,9 +196,14 @@ impl Finder<'_, '_> {
             // No access line stands for a message.
             let lines = lines.get(name).filter(|_| !self.census[name].has_failed_consumer);
             let Some(&lines) = lines else { continue };
-            let probed = || if lines.failed > 0 { access_lines::failed() } else { Predicate::All };
-            if (is_sample(*spans, lines) || lacks_failures(*spans, lines))
-                && !self.are_traced(name, vec![probed(), Lines::Inbound.predicate()])?
+            let (probed, wanted) = if lines.failed > 0 {
+                (Predicate::HasFailedResponse, failed_work())
+            } else {
+                (Predicate::All, Predicate::All)
+            };
+            let tests = [is_sample, lacks_failures, hides_failures];
+            if tests.iter().any(|differs| differs(*spans, lines))
+                && !self.are_traced(name, vec![probed, Lines::Inbound.predicate()], &wanted)?
             {
                 *spans = lines;
                 later.insert(name.clone(), RequestSource::AccessLines);
@@ -204,7 +218,7 @@ impl Finder<'_, '_> {
         });
         let mut untraced = BTreeSet::new();
         for name in with_ids {
-            if !self.are_traced(&name, vec![is_error(), has_id()])? {
+            if !self.are_traced(&name, vec![IS_FAILURE.clone(), has_id()], &Predicate::All)? {
                 untraced.insert(name);
             }
         }
@@ -214,10 +228,15 @@ impl Finder<'_, '_> {
         Ok(later)
     }
 
-    /// Whether most of the first matching logs of a service have a span of it in their trace. Then
-    /// they are of jobs, or of requests that began before the time range. The spans of the last
-    /// logs may still be on their way.
-    fn are_traced(&self, service: &str, mut tests: Vec<Predicate>) -> Result<bool, ReadError> {
+    /// Whether most of the first matching logs of a service have a `wanted` span of it in their
+    /// trace. Then they are of jobs, or of requests that began before the time range. The spans of
+    /// the last logs may still be on their way.
+    fn are_traced(
+        &self,
+        service: &str,
+        mut tests: Vec<Predicate>,
+        wanted: &Predicate,
+    ) -> Result<bool, ReadError> {
         let Reader { snapshot, cancelled, start, end, .. } = *self.reader;
         let own = of_services(&BTreeSet::from([service.to_owned()]));
         tests.extend([Predicate::Signal(Signal::Logs), own.clone()]);
@@ -228,7 +247,12 @@ impl Finder<'_, '_> {
         let traces = logs.iter().filter_map(|log| log.common().trace_id);
         let mut traced = 0;
         for trace in traces.filter_map(|id| IdTest::exact(IdKind::Trace, &id.to_string())) {
-            let spans = vec![Predicate::Id(trace), Predicate::Signal(Signal::Spans), own.clone()];
+            let spans = vec![
+                Predicate::Id(trace),
+                Predicate::Signal(Signal::Spans),
+                own.clone(),
+                wanted.clone(),
+            ];
             let (count, coverage) =
                 snapshot.count(&Predicate::And(spans), None, None, cancelled)?;
             self.reader.add_failures(coverage);
@@ -246,7 +270,7 @@ impl Finder<'_, '_> {
         self.list::<ReadError>(source, names, &mut |batch| {
             for (name, requests) in batch.into_iter().filter(|(_, it)| !it.is_empty()) {
                 let count = counts.entry(name).or_default();
-                requests.iter().for_each(|request| count.add(1, request.failed));
+                requests.iter().for_each(|request| count.add_part(Count::single(request.failed)));
             }
             Ok(())
         })?;

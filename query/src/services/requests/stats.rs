@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use needle_sql::steps::covered_time;
+use needle_storage::model::failure::FailureReader;
 use needle_storage::model::{RecordId, UnixNanos, column};
 use needle_storage::predicate::{DurationReader, Predicate};
 use needle_storage::{ReadError, TimeBuckets};
@@ -16,8 +17,7 @@ use super::{Batch, Census, census};
 use crate::response::RequestSource;
 use crate::rollups::durations::{ExactBudget, Percentiles};
 use crate::rollups::reader::Reader;
-use crate::rollups::totals::{HAS_DURATION, Tally};
-use crate::stitch::access_lines;
+use crate::rollups::totals::{DURATION_AND_FAILURE, Tally};
 
 /// The tallies of some time buckets, by their numbers.
 pub(super) type Buckets = BTreeMap<usize, Tally>;
@@ -102,22 +102,21 @@ impl RequestStats {
     ) -> Result<(), ReadError> {
         let (mut tallies, buckets) = (ByService::<Buckets>::default(), self.buckets);
         let mut rest =
-            lines.ask(reader, (reader.rollups()?, buckets), &mut |name, time, failed, total| {
+            lines.ask(reader, (reader.rollups()?, buckets), &mut |name, time, total| {
                 let tally = tallies.get_mut(name).entry(buckets.of(time)).or_default();
-                tally.add_total(total, failed, &mut self.budget);
+                tally.add_total(total, &mut self.budget);
             })?;
         let sketched = tallies.values().flat_map(Buckets::values).map(|it| it.durations.len());
         if (1..=self.exact_max).contains(&sketched.sum()) {
             tallies = ByService::default();
-            rest = lines.ask(reader, (&[], buckets), &mut |_, _, _, _| {})?;
+            rest = lines.ask(reader, (&[], buckets), &mut |_, _, _| {})?;
         }
-        let failed = access_lines::failed();
-        let read = Predicate::And(vec![failed.clone(), HAS_DURATION.clone()]);
         let columns = [column::TIMESTAMP, column::SERVICE_NAME];
-        lines.scan(reader, &rest, &columns, Some(&read), &mut |view, rows| {
+        lines.scan(reader, &rest, &columns, Some(&DURATION_AND_FAILURE), &mut |view, rows| {
             let durations = DurationReader::new(view);
+            let failures = FailureReader::new(view);
             tallies.for_each(view, rows, |tallies, row| {
-                let (time, has_failed) = (view.time(row), failed.matches(view, row));
+                let (time, has_failed) = (view.time(row), failures.response(row).is_some());
                 let tally = tallies.entry(buckets.of(time)).or_default();
                 tally.add(time, has_failed, durations.get(row), &mut self.budget);
             });

@@ -243,7 +243,7 @@ fn sampled_spans_do_not_hide_the_failed_requests_of_logs() {
         "ids LogIds 10 4 -1",
         "nearly AccessLines 100 50 7",
         "sampled AccessLines 100 50 7",
-        "traced ServerSpans 100 0 9",
+        "traced AccessLines 100 50 7",
     ];
     assert_eq!(lines(&records.stored(), "", (None, None)), expected);
 }
@@ -292,7 +292,7 @@ fn logs_take_the_place_of_spans_only_if_these_are_a_sample() {
 #[test]
 fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
     let mut records = Records::new();
-    for (service, failed_spans) in [("agrees", 8), ("differs", 0)] {
+    for (service, failed_spans) in [("agrees", 8), ("differs", 6)] {
         for trace in 1..=100 {
             records.of(service, 1).span(SpanKind::SERVER, [trace, 1, 0], 9, trace <= failed_spans);
             let status = if trace <= 8 { 502 } else { 200 };
@@ -313,7 +313,7 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
         of_services
     });
     let [note] = notes.as_slice() else { panic!("{notes:?}") };
-    let expected = "differ: differs (8 of 100 lines failed, 0 of 100 spans), \
+    let expected = "differ: differs (8 of 100 lines failed, 6 of 100 spans), \
                     errors-kept (0 of 30 lines failed, 1 of 1 spans);";
     assert!(note.contains(expected), "{note}");
     assert!(store.count("service:agrees is:failed").notes.is_empty());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use needle_storage::model::{RecordId, RecordsView, UnixNanos};
+use needle_storage::model::{RecordId, RecordsView, StatusCode, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 /// The upper bounds of the buckets of a histogram, in seconds. They are Tempo's defaults.
@@ -65,9 +65,14 @@ impl SpanMetrics {
         self.calls.iter().map(|(key, counts)| (key.split(SEPARATOR).collect(), counts))
     }
 
-    pub(super) fn add_span(&mut self, view: &RecordsView<'_>, row: usize, now: UnixNanos) {
-        let (kind, status) =
-            (view.kind(row).unwrap_or_default(), view.status(row).unwrap_or_default());
+    pub(super) fn add_span(
+        &mut self,
+        view: &RecordsView<'_>,
+        row: usize,
+        status: StatusCode,
+        now: UnixNanos,
+    ) {
+        let kind = view.kind(row).unwrap_or_default();
         let labels =
             [view.service(row), view.name(row).unwrap_or_default(), kind.name(), status.name()];
         group(&mut self.spans, &mut self.key, labels).add(view.duration_ns(row).unwrap_or(0), now);

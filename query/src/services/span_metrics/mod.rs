@@ -9,6 +9,7 @@ mod counters;
 
 use std::collections::{BTreeSet, HashMap};
 
+use needle_storage::model::failure::{FailureReader, IS_FAILURE};
 use needle_storage::model::{
     RecordId, RecordsView, Signal, SpanId, SpanKind, StatusCode, Tenant, TraceId, UnixNanos, column,
 };
@@ -29,12 +30,11 @@ const FIRST_RECORDS: u64 = 1_000_000;
 /// So long after the last count, a scrape stops waiting for spans that cannot be read.
 const UNREADABLE_WAIT_NS: u64 = 120 * SECOND_NS;
 
-const COLUMNS: [&str; 9] = [
+const COLUMNS: [&str; 8] = [
     column::RECORD_ID,
     column::SERVICE_NAME,
     column::NAME,
     column::KIND,
-    column::STATUS_CODE,
     column::DURATION,
     column::TRACE_ID,
     column::SPAN_ID,
@@ -142,16 +142,18 @@ fn count(
         end: None,
         columns: &COLUMNS,
         attributes: &[],
-        also: None,
+        also: Some(&IS_FAILURE),
     };
     let coverage = recent.scan_columns(&scan, cancelled, &mut |view, rows| {
+        let failures = FailureReader::new(view);
         for row in rows.iter().map(|row| *row as usize) {
             let record_id = view.record_id(row);
+            let status = failures.span_status(row);
             if (earliest..until).contains(&record_id) {
-                calls.add(view, row, record_id >= from);
+                calls.add(view, row, status, record_id >= from);
             }
             if (from..until).contains(&record_id) {
-                metrics.add_span(view, row, now);
+                metrics.add_span(view, row, status, now);
             }
         }
     })?;
@@ -190,7 +192,7 @@ struct Calls {
 }
 
 impl Calls {
-    fn add(&mut self, view: &RecordsView<'_>, row: usize, is_new: bool) {
+    fn add(&mut self, view: &RecordsView<'_>, row: usize, status: StatusCode, is_new: bool) {
         let is_caller = match view.kind(row) {
             Some(SpanKind::CLIENT | SpanKind::PRODUCER) => true,
             Some(SpanKind::SERVER | SpanKind::CONSUMER) => false,
@@ -202,8 +204,7 @@ impl Calls {
         let service = self.services.get_index_of(name);
         let service =
             service.unwrap_or_else(|| self.services.insert_full(name.to_owned()).0) as u32;
-        let side =
-            Side { service, has_failed: view.status(row) == Some(StatusCode::ERROR), is_new };
+        let side = Side { service, has_failed: status == StatusCode::ERROR, is_new };
         if is_caller {
             // A span that was sent twice is new only the first time.
             self.callers.entry(key).or_insert(side).is_new &= is_new;

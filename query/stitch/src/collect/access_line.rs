@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use needle_model::conventions::{DURATIONS, ENVOY_KEYS, METHOD, PATH, REQUEST_LINE, STATUS};
+use needle_model::failure::FailedResponse;
 use needle_model::labels::request_label;
 use needle_model::predicate::stated_duration;
-use needle_model::{Attributes, UnixNanos, Value};
+use needle_model::{Attributes, Signal, UnixNanos, Value};
 
 use crate::peer_names::authority_of;
 
@@ -17,8 +18,6 @@ const MILLISECOND_NS: i64 = 1_000_000;
 pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 
 const QUERY: [&str; 1] = ["url.query"];
-/// The statuses of requests that have not failed.
-pub(super) const SUCCESSFUL: std::ops::Range<i64> = 100..500;
 const START: [&str; 2] = ["start_time", "StartUTC"];
 pub(super) const CLUSTER: [&str; 2] = ["envoy.upstream_cluster", "upstream_cluster"];
 /// Caddy's error log repeats the request and the status of an access line, and has this key
@@ -76,7 +75,7 @@ pub(super) fn access_keys() -> impl Iterator<Item = &'static str> {
     let request = [&QUERY[..], REQUEST_LINE.others, &START, &[PROTOCOL], &OF_ERROR_LOG];
     let peers = [&CLUSTER[..], &AUTHORITY, &UPSTREAM_NAME, &UPSTREAM, &UPSTREAM_LOCAL, &CLIENT];
     let marks = DIALECTS.iter().map(|dialect| dialect.marks);
-    let conventional = METHOD.keys().chain(PATH.keys()).chain(STATUS.keys());
+    let conventional = METHOD.keys().chain(PATH.keys()).chain(FailedResponse::span_keys());
     request.into_iter().chain(peers).chain(marks).flatten().copied().chain(conventional)
 }
 
@@ -107,6 +106,8 @@ pub(crate) struct AccessLine {
     pub(crate) query: String,
     /// 0 or less if there was no response.
     pub(crate) status: i64,
+    /// Whether its response has failed. Its level does not count.
+    pub(crate) has_failed: bool,
     pub(crate) start: UnixNanos,
     /// `None` if the line has none, as in the combined log format.
     pub(crate) duration_ns: Option<i64>,
@@ -159,6 +160,7 @@ impl AccessLine {
             label: request_label(&method, path).into(),
             query: text(&QUERY).unwrap_or_else(|| query.to_owned()),
             status,
+            has_failed: FailedResponse::from_attributes(Signal::Logs, attributes).is_some(),
             start: stated.unwrap_or(time.saturating_add_signed(-before_ns)),
             duration_ns,
             number: duration_ns.is_none().then(|| number_without_unit(attributes)).flatten(),
@@ -185,11 +187,6 @@ impl AccessLine {
     /// Whether the line has whole seconds only.
     pub(crate) fn is_coarse(&self) -> bool {
         self.resolution_ns == SECOND_NS
-    }
-
-    /// Whether the request got a status of 5xx, or no response.
-    pub(crate) fn has_failed(&self) -> bool {
-        !SUCCESSFUL.contains(&self.status)
     }
 }
 

@@ -4,7 +4,7 @@ use needle_model::Signal;
 use needle_model::conventions::{METHOD, PATH, REQUEST_LINE, STATUS};
 use needle_model::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
-use super::access_line::{CLUSTER, OF_ERROR_LOG, SUCCESSFUL};
+use super::access_line::{CLUSTER, OF_ERROR_LOG};
 
 /// All access lines.
 pub fn all() -> Predicate {
@@ -24,14 +24,6 @@ pub fn inbound() -> Predicate {
     let outbound = ["outbound|*", "PassthroughCluster*", "BlackHoleCluster*"];
     let outbound = Predicate::Or(outbound.map(|pattern| like(CLUSTER, pattern)).into());
     Predicate::And(vec![all(), Predicate::Not(Box::new(outbound))])
-}
-
-/// Among access lines, those with a status of 5xx or without a response.
-pub fn failed() -> Predicate {
-    Predicate::Or(vec![
-        status(Comparison::GreaterOrEqual, SUCCESSFUL.end),
-        status(Comparison::Less, SUCCESSFUL.start),
-    ])
 }
 
 /// The records with a status of 4xx or 5xx.

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use indexmap::{Equivalent, IndexMap};
 use needle_api::TargetKind;
 use needle_model::labels::LabelSource;
-use needle_model::{Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span, Value};
+use needle_model::{
+    Attributes, CanonicalId, CommonFields, Log, RecordPlace, Span, StatusCode, Value,
+};
 
 use super::access_line::{AccessLine, is_response};
 use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, URL_KEYS, process_keys};
@@ -67,6 +69,7 @@ impl SourceInterner {
             trace_id: common.trace_id,
             span_id: common.span_id,
             severity: log.severity,
+            has_failed_response: log.failed_response().is_some(),
             source: self.source(common, &attributes),
             attributes,
             is_response: access.is_some() || is_response(&common.attributes),
@@ -125,7 +128,7 @@ impl SourceInterner {
             start: common.time,
             duration_ns: span.duration_ns,
             kind: span.kind,
-            status: span.status,
+            status: if span.has_failed() { StatusCode::ERROR } else { span.status },
             name: self.name(&span.name),
             source: self.source(common, &attributes),
             attributes,

@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use needle_model::conventions::{
-    self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, STATUS, URL, keys_for_durations,
+    self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, URL, keys_for_durations,
 };
+use needle_model::failure::FailedResponse;
 use needle_model::labels::label_keys;
 use needle_model::origin::SERVICE_OF_LINE;
 
@@ -45,13 +46,13 @@ pub static LOG_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
 pub(super) static LOG_HEADER_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
     let threads = THREAD_OR_ATTEMPT_KEYS.into_iter().flatten().copied();
     let own = threads.chain(keys_for_durations()).chain(SESSION_KEYS).chain(PID_KEYS);
-    let failures = EXCEPTION_KEYS.iter().chain(STATUS.standard).copied();
-    own.chain(failures).chain(SERVICE_OF_LINE).chain(process_keys()).collect()
+    own.chain(EXCEPTION_KEYS.iter().copied()).chain(SERVICE_OF_LINE).chain(process_keys()).collect()
 });
 
 /// The attributes of spans that stitching reads.
 pub static SPAN_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
-    let keys: BTreeSet<&str> = SPAN_HEADER_KEYS.iter().copied().chain(label_keys()).collect();
+    let others = label_keys().chain(FailedResponse::span_keys());
+    let keys: BTreeSet<&str> = SPAN_HEADER_KEYS.iter().copied().chain(others).collect();
     keys.into_iter().collect()
 });
 

@@ -8,7 +8,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use needle_api::{Inference, TargetKind};
-use needle_model::conventions::{Convention, INSTANCE, MACHINE, STATUS};
+use needle_model::conventions::{Convention, INSTANCE, MACHINE};
 use needle_model::{
     Attributes, CanonicalId, Link, RecordId, RecordPlace, Severity, Span, SpanId, SpanKind,
     StatusCode, TraceId, UnixNanos, Value,
@@ -27,6 +27,7 @@ pub struct SpanHeader {
     pub(crate) start: UnixNanos,
     pub(crate) duration_ns: i64,
     pub kind: SpanKind,
+    /// It is `error` if the span has failed, whatever the service has set.
     pub(crate) status: StatusCode,
     pub(crate) name: Arc<str>,
     pub(crate) label: Arc<str>,
@@ -93,6 +94,7 @@ pub struct LogHeader {
     /// The span that it names.
     pub span_id: Option<SpanId>,
     pub(crate) severity: Severity,
+    pub(crate) has_failed_response: bool,
     pub(crate) source: Arc<RecordSource>,
     /// Those of [`LOG_KEYS`](super::LOG_KEYS) that are not only read for `access`.
     pub(crate) attributes: Attributes,
@@ -116,23 +118,6 @@ impl LogHeader {
     /// Whether its time has no fraction of a second. Such a time may mean any moment of its second.
     pub(crate) fn has_whole_second(&self) -> bool {
         self.time.0.is_multiple_of(SECOND_NS.unsigned_abs())
-    }
-
-    /// Whether it is the access line of a failed request.
-    pub(crate) fn is_failed_access_line(&self) -> bool {
-        self.access.as_ref().is_some_and(|line| line.has_failed())
-    }
-
-    /// Whether it is a failed access line, or another line with a status of 5xx and no level.
-    pub(crate) fn is_failed_request(&self) -> bool {
-        if self.is_failed_access_line() {
-            return true;
-        }
-
-        let is_failure = |(key, value): &(String, Value)| {
-            STATUS.standard.contains(&key.as_str()) && matches!(value, Value::Int(500..600))
-        };
-        self.severity == Severity::UNSPECIFIED && self.attributes.iter().any(is_failure)
     }
 }
 

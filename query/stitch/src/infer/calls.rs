@@ -82,7 +82,7 @@ impl Call {
             target: resolver.upstream_of(line).filter(|target| *target.service != *node.service),
             is_certain: true,
             asynchronous: false,
-            failed: line.has_failed(),
+            failed: line.has_failed,
             callee: None,
             is_datastore: false,
             is_external: node.is_calling()

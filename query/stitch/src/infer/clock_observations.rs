@@ -111,5 +111,5 @@ fn may_have_given_up(caller: &TreeNode, callee: &TreeNode) -> bool {
 
 fn has_failed(call: &TreeNode) -> bool {
     call.span.as_ref().is_some_and(|span| span.status == StatusCode::ERROR)
-        || call.access.as_ref().is_some_and(|line| line.has_failed())
+        || call.access.as_ref().is_some_and(|line| line.has_failed)
 }

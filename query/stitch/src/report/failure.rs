@@ -1,16 +1,48 @@
-//! Explains why a span failed, and lists its exceptions.
+//! Marks the nodes that have failed, explains why, and lists their exceptions.
+//!
+//! The node of a request has failed exactly if `is:failed` says so. Any other span is a *step*. A
+//! step without a status also gets the mark if it has recorded an error, which leads to that place.
 //!
 //! A service may set the status of a span, record an exception as a span event (the older form), or
 //! log an error or an exception in the span (the form that OpenTelemetry recommends since 2026, see
 //! the semantic conventions, "Exceptions in logs"). All of them look the same in the answer.
 
-use needle_model::conventions::EXCEPTION_KEYS;
-use needle_model::{Attributes, Log, Record, Severity, Span, StatusCode};
-
 use needle_api::{Failure, FailureSource, Node, RecordedException};
+use needle_model::conventions::EXCEPTION_KEYS;
+use needle_model::failure::FailedResponse;
+use needle_model::{Attributes, Log, Record, Severity, Span, SpanKind, StatusCode};
+
+use crate::collect::{self, LogHeader, Role};
+use crate::tree::{Tree, TreeNode};
+
+/// Whether a node is a span that does not stand for a request of its service.
+pub(super) fn is_step(tree: &Tree, node: &TreeNode) -> bool {
+    let is_served = matches!(node.kind, SpanKind::SERVER | SpanKind::CONSUMER);
+    let is_inner = node.parent.is_some_and(|parent| tree.nodes[parent].service == node.service);
+    node.span.is_some() && !is_served && (is_inner || node.is_calling())
+}
+
+/// The status of a node with these logs.
+pub(super) fn node_status(node: &TreeNode, logs: &[LogHeader], is_step: bool) -> StatusCode {
+    let stated = node.span.as_ref().map_or(StatusCode::UNSET, |span| span.status);
+    let own = logs.iter().filter(|log| log.source.service == node.service);
+    let mut lines = own.filter_map(|log| log.access.as_deref()).peekable();
+    let has_failed = if is_step {
+        stated == StatusCode::UNSET && logs.iter().any(|log| shows_failure(log, node.is_calling()))
+    } else if let Some(line) = &node.access {
+        line.has_failed
+    } else if node.span.is_some() {
+        lines.any(|line| line.has_failed && line.role != Role::Outbound)
+    } else if lines.peek().is_some() {
+        lines.any(|line| line.has_failed)
+    } else {
+        logs.iter().any(|log| log.severity.is_error() || log.has_failed_response)
+    };
+    if has_failed { StatusCode::ERROR } else { stated }
+}
 
 /// Sets the exceptions and the failure of a node whose records were read as a whole.
-pub(crate) fn explain_failure(node: &mut Node) {
+pub(crate) fn explain_failure(node: &mut Node, is_step: bool) {
     let logs: Vec<&Log> = node
         .logs
         .iter()
@@ -35,16 +67,20 @@ pub(crate) fn explain_failure(node: &mut Node) {
     let status = span.map_or(StatusCode::UNSET, |span| span.status);
     let last = exceptions.last();
     let of_exception = || last.and_then(text_of);
-    let failure = if status == StatusCode::ERROR {
+    let failure = if span.is_some_and(Span::has_failed) {
         let message = span.and_then(|span| span.status_message.clone());
         let message = message.filter(|message| !message.is_empty()).or_else(of_exception);
-        Some(Failure { source: FailureSource::Status, message })
+        let response = span.filter(|_| status != StatusCode::ERROR).and_then(Span::failed_response);
+        Some(Failure { source: FailureSource::Status, message: message.or(response.map(describe)) })
     } else if node.status == StatusCode::ERROR {
         let error = logs.iter().rev().find(|log| log.severity.is_error());
         let logged = error.and_then(|log| log.message()).map(String::from);
         let message = logged.filter(|text| !text.is_empty()).or_else(of_exception);
-        Some(Failure { source: FailureSource::Log, message })
-    } else if status == StatusCode::UNSET && last.is_some_and(|e| e.source == FailureSource::Event)
+        let response = || logs.iter().rev().find_map(|log| log.failed_response()).map(describe);
+        Some(Failure { source: FailureSource::Log, message: message.or_else(response) })
+    } else if is_step
+        && status == StatusCode::UNSET
+        && last.is_some_and(|e| e.source == FailureSource::Event)
     {
         Some(Failure { source: FailureSource::Event, message: of_exception() })
     } else {
@@ -56,12 +92,22 @@ pub(crate) fn explain_failure(node: &mut Node) {
     (node.failure, node.exceptions) = (failure, exceptions);
 }
 
-/// Whether a log record shows that the span around it failed.
+fn describe(response: FailedResponse) -> String {
+    match response {
+        FailedResponse::Http(status) => format!("HTTP {status}"),
+        other => other.to_string(),
+    }
+}
+
+/// Whether a log record shows that the step around it failed.
 ///
 /// Exceptions with the severity WARN are expected to be handled, except in a client or producer
 /// span: there they mean that the call failed. Lower severities mean no problem. (Semantic
 /// conventions, "Exceptions in logs", section "Severity".)
-pub(crate) fn shows_failure(severity: Severity, is_exception: bool, is_calling: bool) -> bool {
+fn shows_failure(log: &LogHeader, is_calling: bool) -> bool {
+    let severity = log.severity;
+    let is_exception =
+        log.attributes.iter().any(|(key, _)| collect::EXCEPTION_KEYS.contains(&key.as_str()));
     let is_unhandled =
         severity == Severity::UNSPECIFIED || (is_calling && severity >= Severity::WARN);
     severity.is_error() || (is_exception && is_unhandled)

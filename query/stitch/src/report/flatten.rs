@@ -8,10 +8,10 @@ use needle_model::labels::is_same_request;
 use needle_model::{RecordId, RecordPlace, StatusCode};
 
 use super::critical_path::critical_path;
-use super::failure::shows_failure;
+use super::failure::{is_step, node_status};
 use super::folding::mark_folded;
 use super::self_time::{exclusive_time_ns, self_times_ns};
-use crate::collect::{EXCEPTION_KEYS, LogHeader, SpanBody};
+use crate::collect::{LogHeader, SpanBody};
 use crate::duplicate_statements::{Statement, duplicates, product_of};
 use crate::tree::{NodeKind, Tree, TreeNode, TreeOrder, shown_start};
 
@@ -32,6 +32,8 @@ pub struct NodeRecords {
     pub upstream: Option<String>,
     /// Whether the node consists of logs, and its parent does not wait for it.
     pub is_job: bool,
+    /// Whether the node is a span within a request.
+    pub(crate) is_step: bool,
 }
 
 impl NodeRecords {
@@ -64,6 +66,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         tree.nodes.iter().zip(&order.children).map(exclusive).collect();
     let ids = node_ids(&tree, &visited);
     let mut labels = labels_of(&tree, &top_down);
+    let steps = Vec::from_iter(tree.nodes.iter().map(|node| is_step(&tree, node)));
     // This index of a million spans takes as much memory as their nodes.
     tree.by_span = HashMap::default();
     let mut nodes = Vec::with_capacity(visited.len());
@@ -78,7 +81,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
         let unnamed =
             if node.node_kind == NodeKind::MissingParent { &missing_parent } else { &logs_only };
         let name = node.name().unwrap_or(unnamed).clone();
-        let (status, span) = (status_of(node, &logs), node.span.take());
+        let (status, span) = (node_status(node, &logs, steps[index]), node.span.take());
         let (target, target_kind) = span.as_ref().and_then(|span| span.target.clone()).unzip();
         let mut answer = Node {
             node_id: ids[index].clone(),
@@ -125,6 +128,7 @@ pub(crate) fn flatten(mut tree: Tree, corrected: bool) -> (Vec<Node>, Vec<NodeRe
             offset_ns: node.offset_ns,
             is_request,
             is_job: node.is_job,
+            is_step: steps[index],
             is_proxy,
             upstream: node.access.as_ref().and_then(|line| line.upstream.clone()),
         });
@@ -175,24 +179,6 @@ fn labels_of(tree: &Tree, top_down: &[usize]) -> Vec<Option<Arc<str>>> {
         }
     }
     labels
-}
-
-/// The status that the service set. If it set none, errors in its log records count.
-fn status_of(node: &TreeNode, logs: &[LogHeader]) -> StatusCode {
-    let (set, is_calling) = (node.span.as_ref().map(|span| span.status), node.is_calling());
-    let is_failure = |log: &LogHeader| {
-        let is_exception = log.attributes.iter().any(|(key, _)| is_exception_key(key));
-        shows_failure(log.severity, is_exception, is_calling)
-            || (set.is_none() && log.is_failed_request())
-    };
-    match set.unwrap_or(StatusCode::UNSET) {
-        StatusCode::UNSET if logs.iter().any(is_failure) => StatusCode::ERROR,
-        status => status,
-    }
-}
-
-fn is_exception_key(key: &str) -> bool {
-    EXCEPTION_KEYS.contains(&key)
 }
 
 /// The id of each node in the answer: the span id, with the span kind or a number added if several

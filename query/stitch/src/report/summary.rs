@@ -132,14 +132,19 @@ impl SummaryBuilder {
         }
     }
 
-    /// Counts the failed access lines of services without spans as errors, unless their level has
-    /// counted already. Call it after [`count_spans`](Self::count_spans).
-    pub(crate) fn count_failed_requests(&mut self, logs: &[LogHeader]) {
-        let is_uncounted =
-            |log: &&LogHeader| log.is_failed_access_line() && !log.severity.is_error();
+    /// Counts the logs of failed responses as errors, unless their level or a span of their service
+    /// has counted already.
+    pub(crate) fn count_failed_requests(&mut self, spans: &[FlaggedSpan], logs: &[LogHeader]) {
+        let failed = spans.iter().filter(|it| it.span.status == StatusCode::ERROR);
+        let counted = BTreeSet::from_iter(failed.map(|it| &it.span.source.service));
+        let is_uncounted = |log: &&LogHeader| {
+            log.has_failed_response
+                && !log.severity.is_error()
+                && !counted.contains(&log.source.service)
+        };
         for log in logs.iter().filter(is_uncounted) {
             let service = self.services.iter_mut().find(|it| it.name == *log.source.service);
-            if let Some(service) = service.filter(|it| it.spans == 0) {
+            if let Some(service) = service {
                 service.errors += 1;
             }
         }

@@ -89,7 +89,7 @@ pub(super) fn call<'a>(
             .and_then(|(address, bits)| text_functions::subnet(&address, bits))
             .map(text),
         ErrorGroup => {
-            let parts = [0, 1, 2, 3, 4, 5].map(|argument| arguments.get(argument, row));
+            let parts: [_; ErrorText::PARTS] = std::array::from_fn(|at| arguments.get(at, row));
             let parts = parts.each_ref().map(|part| part.text().unwrap_or_default());
             let group = ErrorText::of(parts.each_ref().map(AsRef::as_ref)).group();
             made.add(group.len())?;

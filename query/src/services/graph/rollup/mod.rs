@@ -21,9 +21,9 @@ use crate::rollups::{Dimensions, Scope};
 pub(super) use read::add_counted;
 pub(crate) use write::write;
 
-const SECTIONS_FILE: &str = "sections.4";
+const SECTIONS_FILE: &str = "sections.5";
 /// A list of [`StoredEdge`] for each section.
-const EDGES_FILE: &str = "edges.4";
+const EDGES_FILE: &str = "edges.5";
 /// A number of 8 bytes for each trace, ascending: its hash, with its section in the low bits. The
 /// highest bits select the file, so that a query holds a part of all hashes at a time.
 const TRACES_FILE: &str = "traces.1";

@@ -15,7 +15,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::sketch::SketchBuilder;
 use crate::rollups::{ENVIRONMENT_KEYS, Scopes, Slots, encode, within_limit};
 use crate::services::graph::edges::{CallTotal, Edges, Pair, Target};
-use crate::services::graph::peers::{self, Peer};
+use crate::services::graph::peers::Peer;
 use crate::services::graph::spans::{self, Found, Span};
 
 /// The smallest sections have this fraction of the record ids at either end. Each next one has as
@@ -62,7 +62,7 @@ pub(crate) fn write(
         start: None,
         end: None,
         columns: &[&spans::COLUMNS[..], &DIMENSIONS.columns()].concat(),
-        attributes: &[&peers::scanned_keys()[..], &ENVIRONMENT_KEYS].concat(),
+        attributes: &[&spans::scanned_keys()[..], &ENVIRONMENT_KEYS].concat(),
         also: None,
     };
     spans::for_each_trace(

@@ -263,7 +263,7 @@ pub(super) fn of_tree(
                 .map_or(Some(node.duration_ns()), |line| line.duration_ns)
                 .map(milliseconds),
             slack: line.map_or(0.0, |line| milliseconds(line.slack_ns())),
-            failed: line.is_some_and(AccessLine::has_failed)
+            failed: line.is_some_and(|line| line.has_failed)
                 || span.is_some_and(|span| span.status == StatusCode::ERROR),
             needs_parent: node.parent.is_none() && own.kind != SpanKind::CONSUMER,
         });
