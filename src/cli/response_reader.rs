@@ -132,6 +132,7 @@ pub(crate) struct Record {
     pub(crate) label: Option<String>,
     pub(crate) status: Option<String>,
     pub(crate) status_message: Option<String>,
+    pub(crate) failed_response: Option<String>,
     pub(crate) duration_ns: Option<i64>,
     pub(crate) attributes: BTreeMap<String, Value>,
     pub(crate) resource: BTreeMap<String, Value>,
@@ -159,10 +160,11 @@ impl Record {
         self.trace_id.as_ref().or(self.request_ids.first()).map(String::as_str)
     }
 
-    /// Whether it is an error: a span with status error, a log of severity error and above.
-    pub(crate) fn is_error(&self) -> bool {
+    /// Whether it has the status `error`, the level error or above, or a failed response.
+    pub(crate) fn is_failure(&self) -> bool {
         self.status.as_deref() == Some("error")
-            || self.severity_number.is_some_and(|number| number >= 17)
+            || self.severity_number.is_some_and(|number| Severity(number).is_error())
+            || self.failed_response.is_some()
     }
 
     /// The body, or the name of a span, as text.

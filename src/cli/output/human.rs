@@ -231,7 +231,7 @@ fn level_name(record: &Record) -> String {
 
 /// Errors red and bold, warnings yellow, debug and trace dim.
 pub(crate) fn level_style(record: &Record) -> Style {
-    if record.is_error() {
+    if record.is_failure() {
         return HIT;
     }
     match record.severity_number {

@@ -379,11 +379,11 @@ impl<'a> Waterfall<'a> {
         for (index, record) in logs_and_events(row.node)?.into_iter().enumerate() {
             let wanted = match self.look.logs {
                 Logs::All if self.look.is_shortened && index >= LOGS_MAX => {
-                    hidden += u64::from(!record.is_error());
-                    record.is_error()
+                    hidden += u64::from(!record.is_failure());
+                    record.is_failure()
                 }
                 Logs::All => true,
-                Logs::Errors => record.is_error(),
+                Logs::Errors => record.is_failure(),
                 Logs::None => false,
             };
             if wanted {
@@ -393,7 +393,7 @@ impl<'a> Waterfall<'a> {
                     .to_zoned_datetime(self.zone.clone())
                     .strftime("%H:%M:%S%.3f")
                     .to_string();
-                let style = if record.is_error() { level_style(&record) } else { DIM };
+                let style = if record.is_failure() { level_style(&record) } else { DIM };
                 let mut texts = formatter.lines(&record, "", taken, false).into_iter();
                 let first = texts.next().unwrap_or_default();
                 has_inferred |= record.inferred.is_some();
@@ -433,7 +433,7 @@ impl<'a> Waterfall<'a> {
         let more = if mentions.has_more { "more than " } else { "" };
         let is_wanted = |record: &&Record| match self.look.logs {
             Logs::All => true,
-            Logs::Errors => record.is_error(),
+            Logs::Errors => record.is_failure(),
             Logs::None => false,
         };
         let wanted = Vec::from_iter(mentions.records.iter().filter(is_wanted));

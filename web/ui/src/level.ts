@@ -5,7 +5,8 @@ import type { LogOrSpan } from "./api";
 export type Level = "fatal" | "error" | "warn" | "info" | "debug" | "trace" | "none";
 
 export function levelOf(record: LogOrSpan): Level {
-  if (record.kind === "span") return isErrorStatus(record.status) ? "error" : "none";
+  if (record.kind === "span")
+    return isErrorStatus(record.status) || record.failed_response ? "error" : "none";
   return levelOfNumber(record.severity_number ?? 0) ?? levelOfText(record.severity ?? "");
 }
 

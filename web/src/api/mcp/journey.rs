@@ -101,7 +101,7 @@ fn lines(journey: &Journey) -> Vec<Line> {
             let service = Some(&log.record.common().service).filter(|it| **it != *node.service);
             let service = service.map(|service| format!(" of {service}")).unwrap_or_default();
             let text = format!("+{offset} log{service} {}", with_attributes(&log.record));
-            let weight = (Record::is_error(&log.record), 0);
+            let weight = (Record::is_failure(&log.record), 0);
             lines.push(Line { text: indented(node.depth + 1, &text), parent: Some(own), weight });
         }
     }

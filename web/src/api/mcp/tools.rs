@@ -20,8 +20,8 @@ of `since` and `until` are therefore the first and the last record, and not the 
 /// Each description of `query` has it, because not every client shows the instructions.
 const LANGUAGE: &str = "The query; empty matches everything. Conditions must all hold: words \
 (timeout), \"a phrase\", /regex/, service:api, level>=warn, status:error, duration>500ms, \
-kind:span, kind:log, is:request, is:failed, http.route:/a/*, user.id:* (present), id:ID, \
--service:db, (a OR b).";
+kind:span, kind:log, is:request, is:failed, is:failure, http.route:/a/*, user.id:* (present), \
+id:ID, -service:db, (a OR b).";
 
 pub(super) struct Tool {
     pub(super) name: &'static str,

@@ -72,7 +72,7 @@ export async function overview(page, scope) {
       /\d\d:\d\d:\d\d.*\d (ns|µs|ms|s|min)/,
       "an example has a time and a duration",
     );
-  const failed = { ...scope, records: `${scope.records} has:error` };
+  const failed = { ...scope, records: `${scope.records} is:failure` };
   const { journeys } = await ask("journeys", failed, { limit: "6", only: "requests" });
   const failures = page.getByRole("region", { name: /^Recent/ }).getByRole("listitem");
   const { count } = await ask("count", failed);

@@ -41,7 +41,7 @@ function conditionInWords(field: string, tests: readonly string[], zone: Zone): 
   const [from, until] = [tests[0]?.replace(/^>=/, "") ?? "", tests[1]?.replace(/^</, "") ?? ""];
   if (field === "status" && from === "error") return "that failed";
   if (field === "has" && from === "error") return "with an error";
-  if (field === "is" && from === "failed") return "that failed";
+  if (field === "is" && (from === "failed" || from === "failure")) return "that failed";
   if (field === "duration") {
     const [low, high] = [nanosOf(from), nanosOf(until)];
     if (low === null) return null;

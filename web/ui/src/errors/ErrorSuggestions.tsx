@@ -1,7 +1,6 @@
-// What the list of errors lacks: the errors of a looser search, and failed requests without one.
+// What the list of errors lacks: the errors of a looser search.
 
 import { useQuery } from "@tanstack/react-query";
-import { useNavigate } from "@tanstack/react-router";
 import { suggestions, SUGGESTIONS_KEY } from "../api";
 import { Suggestion } from "../explore/Suggestions";
 import { recordsPart } from "../query/edit";
@@ -9,8 +8,7 @@ import { useScope } from "../scope/ScopeProvider";
 
 /** Stands below the groups, so that none of them moves when it appears. */
 export function ErrorSuggestions() {
-  const { query, range, times, search } = useScope();
-  const navigate = useNavigate();
+  const { query, range, times } = useScope();
   const q = recordsPart(query);
   const found = useQuery({
     // The moment is no part of the key, so that a refresh does not ask again.
@@ -21,16 +19,10 @@ export function ErrorSuggestions() {
   const remarks = found.data?.remarks ?? [];
   if (remarks.length === 0) return null;
 
-  const open = (offered: string) =>
-    void navigate({ to: "/explore", search: { ...search, q: offered, view: "records" } });
   return (
     <section aria-label="Similar queries" className="offers">
       {remarks.map((remark) => (
-        <Suggestion
-          key={remark.text}
-          remark={remark}
-          onRun={remark.kind === "failed" ? open : undefined}
-        />
+        <Suggestion key={remark.text} remark={remark} />
       ))}
     </section>
   );

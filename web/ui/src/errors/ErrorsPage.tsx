@@ -97,7 +97,7 @@ function Groups(props: { answer: ErrorsAnswer; sorting: Sorting; limit: number }
   const more = LIMITS.find((one) => one > limit);
   return (
     <>
-      <Notes remarks={answer.remarks?.filter(({ kind }) => kind !== "failed")} />
+      <Notes remarks={answer.remarks} />
       {groups.length === 0 ? (
         <NoErrors />
       ) : (
@@ -141,7 +141,7 @@ function NoErrors() {
   const { q, times, go } = useScope();
   return (
     <Empty title={q ? "No errors match in this time" : "No errors in this time"}>
-      <p>Failed spans, and log records of the level error or above, are grouped here.</p>
+      <p>Failed spans and responses, and logs of the level error or above, are grouped here.</p>
       <p className="flex flex-wrap gap-2">
         <WholeRequests />
         {q && (

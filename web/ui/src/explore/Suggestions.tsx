@@ -56,13 +56,7 @@ export function useLooserSearch({
   return { remarks: found.data?.remarks ?? [], isPending: found.isPending, error: found.error };
 }
 
-interface SuggestionProps {
-  remark: SuggestedSearch;
-  /** Runs the offered query in another place than this page. */
-  onRun?: ((q: string) => void) | undefined;
-}
-
-export function Suggestion({ remark, onRun }: SuggestionProps) {
+export function Suggestion({ remark }: { remark: SuggestedSearch }) {
   const { query, zone, go } = useScope();
   const ask = useAsk();
   const { start, end, example } = remark;
@@ -71,7 +65,7 @@ export function Suggestion({ remark, onRun }: SuggestionProps) {
   return (
     <div role="status" className="@container space-y-1 wrap-anywhere">
       <p>
-        <RemarkText remark={remark} onRun={onRun ?? run} />{" "}
+        <RemarkText remark={remark} onRun={run} />{" "}
         {start && end && (
           <button type="button" className="button" onClick={() => go({ from: start, to: end })}>
             Show them

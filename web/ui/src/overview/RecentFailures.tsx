@@ -13,6 +13,7 @@ import { allOf, condition, narrowable } from "../query/edit";
 import { WholeRequests } from "../query/WholeRequests";
 import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
+import { FAILURES } from "../services/requests";
 import { shortMessage } from "../records/message";
 import { formatDuration } from "../time/duration";
 import { TimeCell } from "../time/TimeCell";
@@ -29,7 +30,7 @@ async function load(scoped: Scoped, signal: AbortSignal) {
 
 export function RecentFailures() {
   const scope = useScope();
-  const q = allOf(narrowable(scope.query), "has:error");
+  const q = allOf(narrowable(scope.query), FAILURES);
   const { data, error, isPending, refetch } = useAnswer("recent-failures", q, load);
   const rows = useOneTabStop<HTMLUListElement>();
   const { requests = [], records = [] } = data ?? {};

@@ -11,7 +11,7 @@ import { useScope } from "../scope/ScopeProvider";
 import { useAnswer } from "../scope/useAnswer";
 import { valueText } from "../text/value";
 import { formatLatency, formatShare } from "./format";
-import { OF_REQUESTS } from "./requests";
+import { FAILURES, OF_REQUESTS } from "./requests";
 
 const OPERATIONS_SHOWN = 20;
 const LABEL = "needle.label";
@@ -31,7 +31,7 @@ function groupingOf({ requests_from: source, spans }: ServiceSummary): Grouping 
   if (source === "server_spans" || source === "entry_spans")
     return { ...OF_REQUESTS, title: "Requests", field: "name" };
   // Such a service only calls others. Other logs than access lines name no operation.
-  if (spans > 0) return { title: "Spans", all: "kind:span", failed: "status:error", field: "name" };
+  if (spans > 0) return { title: "Spans", all: "kind:span", failed: FAILURES, field: "name" };
   return null;
 }
 

@@ -5,6 +5,7 @@ import type { ServiceSummary } from "../api";
 
 export const REQUESTS = "is:request";
 export const FAILED_REQUESTS = "is:failed";
+export const FAILURES = "is:failure";
 
 /** What is counted of a service: the conditions for all of it, and for the part that failed. */
 export interface Counted {
@@ -14,7 +15,7 @@ export interface Counted {
 }
 
 export const OF_REQUESTS: Counted = { noun: "requests", all: REQUESTS, failed: FAILED_REQUESTS };
-export const OF_RECORDS: Counted = { noun: "records", all: "", failed: "has:error" };
+export const OF_RECORDS: Counted = { noun: "records", all: "", failed: FAILURES };
 
 /** What the pages show of a service: its requests, or without any, its records. */
 export interface Numbers {

@@ -186,12 +186,11 @@ impl Page<'_> {
     /// A log below its node.
     fn log(&mut self, record: &Record, depths: &str) -> fmt::Result {
         let message = record_message(record);
-        let is_error = matches!(record, Record::Log(log) if log.severity.is_error());
         write!(
             self.html,
             "<details class=\"log {}\" style=\"{depths}\"><summary><span class=\"step\">{}</span>\
              </summary><div>",
-            if is_error { "failed" } else { "" },
+            if record.is_failure() { "failed" } else { "" },
             Text(message.lines().next().filter(|line| !line.is_empty()).unwrap_or("(no message)")),
         )?;
         self.entry(record.common().time, &message, &record.common().attributes)?;
