@@ -123,37 +123,6 @@ fn a_listed_request_shows_why_it_matched() {
 }
 
 #[test]
-fn errors_names_the_failed_access_lines_that_it_leaves_out() {
-    let server = server();
-    let line = |status: u16| json!({"service": "proxy", "method": "GET", "path": "/cart", "status": status});
-    assert!(!stderr_of(&server.cli(&["errors"])).contains("is:failed"));
-
-    // The list has the error of this request already.
-    let mut listed = line(502);
-    listed["request_id"] = json!(format!("{REQUEST}0"));
-    server.send_lines(&[line(200), line(503), line(504), listed]);
-    let notes = stderr_of(&server.cli(&["errors"]));
-    assert!(notes.contains("2 failed requests have no error in this list"), "{notes}");
-    let offer = notes.split('`').nth(1).unwrap();
-    assert_eq!(stdout_of(&server.cli(&["grep", "-c", offer])), "2\n");
-}
-
-#[test]
-fn an_empty_list_of_errors_does_not_say_that_a_check_is_unfinished() {
-    // Above 10,000 records, the check has only a few times as long as the empty list took.
-    let server = Server::start();
-    let line = |number: u32| {
-        let request = format!("request-{number:08}");
-        json!({"request_id": request, "method": "GET", "path": "/cart", "status": 503})
-    };
-    server.send_lines(&Vec::from_iter((0..20_000).map(line)));
-
-    let answer = server.get("/api/v1/errors", &[]).expect(200);
-    assert_eq!(answer["total"], 0, "{answer}");
-    assert!(!answer.to_string().contains("could not check"), "{answer}");
-}
-
-#[test]
 fn null_is_a_value_unless_it_has_quotes() {
     let server = server();
     for when in ["in memory", "in a shard"] {

@@ -33,6 +33,7 @@ mod encrypted;
 mod errors;
 mod export;
 mod failures;
+mod failures_in_public_data;
 mod files;
 mod folder_owner;
 mod follow;

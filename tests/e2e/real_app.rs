@@ -255,5 +255,5 @@ fn a_note_leads_to_the_records_that_a_query_does_not_mean() {
         assert_eq!(answer["remarks"][0]["query"], offer, "{answer}");
     }
     let errors = server.get("/api/v1/errors", &[("q", "service:nginx")]).expect(200);
-    assert!(errors["remarks"][0]["kind"] == "failed", "{errors}");
+    assert_eq!(errors["total"], server.search("service:nginx is:failed").len(), "{errors}");
 }
