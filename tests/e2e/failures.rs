@@ -25,7 +25,7 @@ const FAILED: [(&str, Sender); 11] = [
         send_spans(server, &[answered("rpc.grpc.status_code", "14")]);
     }),
     ("GET /cart: INTERNAL", |server| {
-        send_spans(server, &[answered("rpc.status_code", "INTERNAL")])
+        send_spans(server, &[answered("rpc.status_code", "INTERNAL")]);
     }),
     ("get /cart: 500", |server| {
         let spans = json!([{"traceId": ID, "id": SPAN_ID, "name": "get /cart", "kind": "SERVER",

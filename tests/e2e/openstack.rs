@@ -20,7 +20,7 @@ use needle_test_support::public_data;
 const REQUEST_ID: &str = "req-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}";
 
 /// The time zone of the logs. Spans are in UTC.
-pub const ZONE: &str = "Europe/Berlin";
+pub(crate) const ZONE: &str = "Europe/Berlin";
 
 /// This round contains an injected fault.
 #[test]
@@ -78,7 +78,7 @@ fn assert_deletion_leaves_other_services(server: &Server, service: &str) {
 }
 
 /// The service `cinder/api` for the file `cinder/api.log.bzip2.out`.
-pub fn log_files(round: &Path) -> BTreeMap<String, PathBuf> {
+pub(crate) fn log_files(round: &Path) -> BTreeMap<String, PathBuf> {
     let folders = std::fs::read_dir(round)
         .unwrap()
         .map(|entry| entry.unwrap().path())

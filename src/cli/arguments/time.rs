@@ -56,7 +56,7 @@ pub(super) fn refuse_ambiguous(text: &str, now: &ZonedDateTime) -> anyhow::Resul
     // Only a local time depends on the zone. A fixed offset keeps it as it is written.
     let at_offset = |offset| parse_time(text, &now.with_time_zone(TimeZone::fixed(offset)));
     let time = at_offset(now.offset())?;
-    let is_local = time != at_offset(now.offset().saturating_add(1.second()))?;
+    let is_local = time != at_offset(now.offset().saturating_add(1.second())?)?;
     let written = now.time_zone().to_ambiguous_timestamp(now.offset().to_datetime(time));
     if is_local && written.is_ambiguous() && days_from_today(text).is_none() {
         bail!("a change of the clocks repeats or skips {text}: write the date and an offset");

@@ -46,7 +46,7 @@ pub(super) fn within(
     let mut add = |view: &RecordsView<'_>, rows: &[u32]| {
         let failures = FailureReader::new(view);
         services.for_each(view, rows, |spans, row| {
-            spans.add(view, row, failures.is_failure(row), &window)
+            spans.add(view, row, failures.is_failure(row), &window);
         });
     };
     reader.run(&scan, &mut add)?;
