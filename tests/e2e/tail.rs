@@ -232,3 +232,17 @@ fn older_matches_come_first_and_only_once() {
     });
     assert_eq!(Vec::from_iter(bodies.take(5)), ["4", "6", "8", "10", "12"]);
 }
+
+#[test]
+fn a_tail_that_resumes_within_its_backfill_gets_the_rest_of_it() {
+    let server = Server::start();
+    let send = |numbers: std::ops::Range<u32>| {
+        server.send_lines(&Vec::from_iter(numbers.map(|n| json!({"msg": n.to_string()}))));
+    };
+    send(0..5);
+    let (first, cursor) = Tail::open(&server, &[("backfill", "3")]).next_record();
+    send(5..600);
+    let mut resumed = Tail::open(&server, &[("backfill", "3"), ("cursor", &cursor)]);
+    assert_eq!(first, "2");
+    assert_eq!(resumed.next_bodies(4), ["3", "4", "5", "6"]);
+}

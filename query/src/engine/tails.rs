@@ -19,7 +19,7 @@ use super::{QueryEngine, StepRunner};
 use crate::error::QueryError;
 use crate::language::Query;
 use crate::limits::{TAIL_BACKFILL_MAX, TAIL_BATCH_BYTES, TAIL_COUNT_MAX_MS};
-use crate::response::{CompletenessState, SearchRequest, TailEvent};
+use crate::response::{CompletenessState, SearchRequest, TailCursor, TailEvent};
 use crate::search::query_ids::add_words_as_ids;
 use crate::tail::{self, TailDispatcher, TailRequest};
 
@@ -28,18 +28,21 @@ const BACKFILL_SEARCH_MAX: Duration = Duration::from_secs(30);
 /// A client that reads none of them for so long loses the rest, if other queries wait.
 const BACKFILL_STALL_MAX: Duration = Duration::from_secs(10);
 
+/// The smallest page of a backfill that cannot know how many rows it has to read.
+const SURPLUS_ROWS: usize = 256;
+
 /// The dispatcher of each tenant and filter that has open tails.
 pub(super) type TailDispatchers =
     Arc<Mutex<HashMap<(Tenant, Option<RecordFilter>), Weak<TailDispatcher<StoreTailSource>>>>>;
 
 impl QueryEngine {
-    /// Streams new matching records, starting at `cursor` or at the present, after up to `backfill`
-    /// older matches. Sends a heartbeat event after this long without a match.
+    /// Streams new matching records, starting at `cursor`, or else at the present after up to
+    /// `backfill` older matches. Sends a heartbeat event after this long without a match.
     pub async fn tail(
         &self,
         tenant: &Tenant,
         query: Query,
-        cursor: Option<RecordId>,
+        cursor: Option<TailCursor>,
         backfill: usize,
         heartbeat: Duration,
     ) -> Result<impl Stream<Item = TailEvent> + Send + 'static + use<>, QueryError> {
@@ -49,6 +52,7 @@ impl QueryEngine {
             true => Query::parse_with(query.text(), &self.recent_keys(tenant).await?)?,
             false => query,
         };
+        let backfill = cursor.map_or(backfill, |cursor| cursor.older_left);
         if backfill > TAIL_BACKFILL_MAX {
             return Err(QueryError::Parameter(format!(
                 "{backfill} older records are too many (maximum {TAIL_BACKFILL_MAX}): search for \
@@ -61,24 +65,24 @@ impl QueryEngine {
         // A cursor beyond the end belongs to another data folder, and the tail starts at the
         // present. But a node that could not catch up does not know the end.
         let end = if present.is_outdated() { RecordId(u64::MAX) } else { present.next_record_id() };
-        let cursor = cursor.map(|cursor| cursor.min(end));
+        let from = cursor.map(|cursor| cursor.next_record.min(end));
         let text = query.text().trim().to_owned();
         let mut predicate = query.filter.clone();
         add_words_as_ids(query.translated_text(), &mut predicate);
-        let mut request = TailRequest { query: text, predicate, cursor, heartbeat };
+        let mut request = TailRequest { query: text, predicate, cursor: from, heartbeat };
         let mut older = Vec::new();
         let memory = Arc::<AnswerMemory>::default();
-        if cursor.is_none() && backfill > 0 {
+        if backfill > 0 {
             let engine = self.with_answer_memory(Arc::downgrade(&memory));
-            let newest = engine.newest_rows(tenant, query.clone(), backfill);
+            let newest = engine.newest_rows(tenant, query.clone(), backfill, from);
             let newest = tokio::time::timeout(BACKFILL_SEARCH_MAX, newest).await;
             let (until, records, is_complete) = newest.unwrap_or(Err(QueryError::TimedOut))?;
             older.extend((!is_complete).then_some(TailEvent::Gap { skipped: 0, cursor: until }));
-            let event = |record: Record| TailEvent::Record {
+            let event = |(older_left, record): (usize, Record)| TailEvent::Record {
                 record: Arc::new(record.into()),
-                cursor: until,
+                cursor: TailCursor { older_left, ..until.into() },
             };
-            older.extend(records.into_iter().rev().map(event));
+            older.extend(records.into_iter().enumerate().rev().map(event));
             request.cursor = Some(until);
         }
         let budget = self.budget.clone();
@@ -97,30 +101,50 @@ impl QueryEngine {
             charged.map_err(|error| query_error(error, ""))?;
             Ok((rows, charge))
         };
-        Ok(older.chain(tail::with_steps(events, Arc::new(steps), heartbeat).right_stream()))
+        let was_sent = move |event: &TailEvent| match (event, cursor) {
+            (TailEvent::Record { cursor: own, .. }, Some(from)) => {
+                own.next_record == from.next_record && own.rows_sent <= from.rows_sent
+            }
+            _ => false,
+        };
+        let rows = tail::with_steps(events, Arc::new(steps), heartbeat);
+        let rows = rows.filter(move |event| std::future::ready(!was_sent(event)));
+        Ok(older.chain(rows.right_stream()))
     }
 
-    /// The id of the next record, the newest matches or rows of steps before it, and whether all of
-    /// these could be searched and fit into memory.
+    /// The id `until`, or else that of the next record; the newest matches or rows of steps before
+    /// it; and whether all of these could be searched and fit into memory.
     async fn newest_rows(
         &self,
         tenant: &Tenant,
         query: Query,
         limit: usize,
+        until: Option<RecordId>,
     ) -> Result<(RecordId, Vec<Record>, bool), QueryError> {
         let bytes_max = self.response_bytes_max() / PAGE_COPIES;
         self.run("tail", tenant, move |context| {
             let selection = context.select(&query, None, None)?;
             let (mut request, mut newest) = (SearchRequest::default(), Vec::new());
+            let is_same =
+                |one: &Record, other: &Record| one.common().record_id == other.common().record_id;
+
+            // A page may have later records, and the last rows of a record come behind the limit.
+            let surplus = if until.is_some() || query.has_steps() { SURPLUS_ROWS } else { 0 };
+            let has_enough = |rows: &[Record]| {
+                let Some(oldest) = rows.get(limit - 1) else { return false };
+                !query.has_steps() || rows.last().is_some_and(|last| !is_same(oldest, last))
+            };
+            let until = until.unwrap_or(context.snapshot.next_record_id());
             let mut is_complete = true;
             let mut bytes = 0;
-            while newest.len() < limit {
+            while !has_enough(&newest) {
                 if bytes >= bytes_max {
                     is_complete = false;
                     break;
                 }
-                request.limit = limit - newest.len();
-                let page = context.report.complete(selection.page(&request))?;
+                request.limit = limit.saturating_sub(newest.len()).max(surplus);
+                let mut page = context.report.complete(selection.page(&request))?;
+                page.records.retain(|record| record.common().record_id < until);
                 bytes += page.records.iter().map(Record::size_bytes).sum::<usize>();
                 context.snapshot.hold_records(bytes)?;
                 is_complete &= page.completeness.state != CompletenessState::Partial;
@@ -129,10 +153,9 @@ impl QueryEngine {
                 request.cursor = Some(cursor);
             }
             // The caller reverses them, and the rows of one record keep the order of its list.
-            let is_same =
-                |one: &Record, other: &Record| one.common().record_id == other.common().record_id;
             newest.chunk_by_mut(is_same).for_each(<[Record]>::reverse);
-            Ok((context.snapshot.next_record_id(), newest, is_complete))
+            newest.truncate(limit);
+            Ok((until, newest, is_complete))
         })
         .await
     }

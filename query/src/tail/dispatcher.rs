@@ -297,7 +297,9 @@ impl TailSubscription {
             Some(_) if entry.epoch < epoch || entry.from < started_at => {
                 return NextMatch::InStore(entry.from);
             }
-            Some(record) => TailEvent::Record { record: record.clone(), cursor: entry.cursor },
+            Some(record) => {
+                TailEvent::Record { record: record.clone(), cursor: entry.cursor.into() }
+            }
             None => TailEvent::Gap { skipped: entry.cursor.0 - entry.from.0, cursor: entry.cursor },
         })
     }

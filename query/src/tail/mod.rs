@@ -157,7 +157,7 @@ impl<F: TailSource> Tail<F> {
             tokio::time::sleep(Duration::from_millis(TAIL_ROUND_MIN_MS)).await;
         }
         self.ready.extend(records.into_iter().map(|record| {
-            let cursor = behind(record.common().record_id);
+            let cursor = behind(record.common().record_id).into();
             TailEvent::Record { record: Arc::new(record.into()), cursor }
         }));
         self.ready.extend(skipped.map(|skipped| TailEvent::Gap { skipped, cursor: next }));
@@ -192,12 +192,12 @@ impl<F: TailSource> Tail<F> {
     }
 }
 
-/// The cursor after an event.
+/// The first new record that follows an event.
 fn cursor_of(event: &TailEvent) -> RecordId {
-    let (TailEvent::Record { cursor, .. }
-    | TailEvent::Gap { cursor, .. }
-    | TailEvent::Heartbeat { cursor }) = event;
-    *cursor
+    match event {
+        TailEvent::Record { cursor, .. } => cursor.next_record,
+        TailEvent::Gap { cursor, .. } | TailEvent::Heartbeat { cursor } => *cursor,
+    }
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::cursor_of;
 use crate::error::QueryError;
 use crate::limits::TAIL_BATCH_RECORDS;
-use crate::response::TailEvent;
+use crate::response::{TailCursor, TailEvent};
 
 /// Makes the rows of some records, and charges their memory. Blocks.
 pub(crate) type RowMaker =
@@ -78,8 +78,8 @@ fn derive(events: Vec<TailEvent>, steps: &RowMaker) -> Derived {
         let rows = by_record.remove(&record_id).unwrap_or_default();
         let count = rows.len();
         Box::new(rows.into_iter().enumerate().map(move |(at, row)| {
-            // A client that resumes between the rows of a record gets all of them again.
-            let cursor = if at + 1 == count { cursor } else { record_id };
+            let between = TailCursor { rows_sent: at + 1, ..record_id.into() };
+            let cursor = if at + 1 == count { cursor } else { between };
             let record = Arc::new(row.applied_to(record.record().clone()).into());
             TailEvent::Record { record, cursor }
         }))

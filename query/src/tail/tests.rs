@@ -131,7 +131,7 @@ async fn take(
     for _ in 0..count {
         match stream.next().await.expect("the stream goes on") {
             TailEvent::Record { record, cursor } => {
-                shown.push((record.record().common().record_id.0, cursor.0));
+                shown.push((record.record().common().record_id.0, cursor.next_record.0));
             }
             other => panic!("not a record: {other:?}"),
         }

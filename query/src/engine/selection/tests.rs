@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use needle_storage::model::{Record, RecordId, Tenant, Value};
+use needle_storage::model::{Record, Tenant, Value};
 use prometheus_client::registry::Registry;
 
 use crate::response::*;
@@ -216,7 +216,7 @@ fn a_tail_runs_steps_on_older_and_on_new_records() {
         let tail = engine.tail(&tenant, query, cursor, backfill, Duration::from_secs(60));
         Box::pin(store.runtime.block_on(tail).unwrap())
     };
-    let tag = |event: TailEvent| -> (String, RecordId) {
+    let tag = |event: TailEvent| -> (String, TailCursor) {
         let TailEvent::Record { record, cursor } = event else { panic!("{event:?}") };
         (attribute(record.record(), "tags"), cursor)
     };
@@ -224,9 +224,11 @@ fn a_tail_runs_steps_on_older_and_on_new_records() {
     store.append(&[log(9_000, "took 1 ms", &["x"]), log(9_001, "took 60 ms", &["y", "z"])], 7);
     let events: Vec<_> = store.runtime.block_on(tail.take(4).map(tag).collect());
     assert_eq!(events.iter().map(|(tag, _)| tag.as_str()).collect::<String>(), "ghyz");
-    let resumed: Vec<_> =
-        store.runtime.block_on(follow(Some(events[2].1), 0).take(2).map(tag).collect());
-    assert_eq!(resumed, events[2..], "no row of the record is lost");
+    for (at, (_, cursor)) in events.iter().enumerate() {
+        let resumed = follow(Some(cursor.to_string().parse().unwrap()), 2);
+        let resumed: Vec<_> = store.runtime.block_on(resumed.take(3 - at).map(tag).collect());
+        assert_eq!(resumed, events[at + 1..], "no row is lost or repeated");
+    }
 }
 
 #[test]

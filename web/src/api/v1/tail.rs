@@ -7,8 +7,7 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures::{Stream, StreamExt};
 use needle_api::record::Record;
-use needle_query::model::RecordId;
-use needle_query::{RowMaker, TailEvent};
+use needle_query::{RowMaker, TailCursor, TailEvent};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -122,8 +121,8 @@ fn sent(
 }
 
 fn event(tailed: TailEvent, rows: Option<&RowMaker>) -> Event {
-    let event = |name, cursor: RecordId, data: &str| {
-        Event::default().event(name).id(cursor.0.to_string()).data(data)
+    let event = |name, cursor: TailCursor, data: &str| {
+        Event::default().event(name).id(cursor.to_string()).data(data)
     };
     match tailed {
         // A row depends on the query, so only tails without rows share the JSON of a record.
@@ -131,8 +130,10 @@ fn event(tailed: TailEvent, rows: Option<&RowMaker>) -> Event {
             Some(rows) => event("record", cursor, &json(&rows.record(record.record().clone()))),
             None => event("record", cursor, record.shown(|it| json(&Record::from(it.clone())))),
         },
-        TailEvent::Gap { skipped, cursor } => event("gap", cursor, &json(&TailGap { skipped })),
-        TailEvent::Heartbeat { cursor } => event("heartbeat", cursor, "{}"),
+        TailEvent::Gap { skipped, cursor } => {
+            event("gap", cursor.into(), &json(&TailGap { skipped }))
+        }
+        TailEvent::Heartbeat { cursor } => event("heartbeat", cursor.into(), "{}"),
     }
 }
 
@@ -142,7 +143,7 @@ fn json(data: &impl Serialize) -> String {
 
 /// The cursor to resume from. A browser that reconnects sends the original URL again, so the header
 /// with its last event has priority.
-fn cursor(headers: &HeaderMap, parameter: Option<String>) -> Result<Option<RecordId>, ApiError> {
+fn cursor(headers: &HeaderMap, parameter: Option<String>) -> Result<Option<TailCursor>, ApiError> {
     let seen = headers
         .get(LAST_EVENT_ID)
         .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
@@ -152,7 +153,7 @@ fn cursor(headers: &HeaderMap, parameter: Option<String>) -> Result<Option<Recor
     };
     let Some(value) = text else { return Ok(None) };
     match value.parse() {
-        Ok(id) => Ok(Some(RecordId(id))),
+        Ok(cursor) => Ok(Some(cursor)),
         Err(_) => Err(ApiError::Parameter {
             name,
             value,
@@ -166,7 +167,7 @@ mod tests {
     use super::*;
     use futures::stream;
     use http_body_util::BodyExt;
-    use needle_query::model;
+    use needle_query::model::{self, RecordId};
     use std::sync::Arc;
 
     async fn text(events: Vec<TailEvent>) -> String {
@@ -198,7 +199,8 @@ mod tests {
             ..model::Log::default()
         };
         let record = Arc::new(model::Record::Log(log).into());
-        let text = text(vec![TailEvent::Record { record, cursor: RecordId(u64::MAX) }]).await;
+        let text =
+            text(vec![TailEvent::Record { record, cursor: RecordId(u64::MAX).into() }]).await;
         let lines: Vec<&str> = text.trim_end().lines().collect();
         assert_eq!(lines[..2], ["event: record", "id: 18446744073709551615"]);
         let record: serde_json::Value =
@@ -221,9 +223,9 @@ mod tests {
     fn the_last_event_id_has_priority_over_the_url() {
         let mut headers = HeaderMap::new();
         assert_eq!(cursor(&headers, None).unwrap(), None);
-        assert_eq!(cursor(&headers, Some("5".to_owned())).unwrap(), Some(RecordId(5)));
+        assert_eq!(cursor(&headers, Some("5".to_owned())).unwrap(), Some(RecordId(5).into()));
         headers.insert(LAST_EVENT_ID, HeaderValue::from_static("7"));
-        assert_eq!(cursor(&headers, Some("5".to_owned())).unwrap(), Some(RecordId(7)));
+        assert_eq!(cursor(&headers, Some("5".to_owned())).unwrap(), Some(RecordId(7).into()));
         headers.insert(LAST_EVENT_ID, HeaderValue::from_static("seven"));
         let error = cursor(&headers, None).expect_err("no cursor").to_string();
         assert!(error.starts_with("last-event-id is \"seven\""), "{error}");
