@@ -271,12 +271,9 @@ impl AuthLayer {
     async fn reject_other_user(&self, parts: &Parts, needed: TokenScope) -> Result<(), AuthError> {
         let is_guarded = match needed {
             TokenScope::Ingest => false,
-            // These replace or delete boards, saved searches and rules. With --insecure-listen, the
-            // browser is on another machine or outside the container.
-            TokenScope::Read => {
-                matches!(parts.method, Method::PUT | Method::DELETE)
-                    && self.shared.exposure.loopback
-            }
+            // These delete boards, saved searches and rules. With --insecure-listen, the browser is
+            // on another machine or outside the container.
+            TokenScope::Read => parts.method == Method::DELETE && self.shared.exposure.loopback,
             TokenScope::Admin => !parts.method.is_safe() && parts.uri.path() != FLUSH_PATH,
         };
 
@@ -395,7 +392,7 @@ async fn required(
 
 /// How the refusal of another user begins.
 pub(crate) const NOT_OWN_USER: &str =
-    "without a token, only root and the user of the server may delete or replace data";
+    "without a token, only root and the user of the server may delete data";
 const MISSING: &str = "a token is required: create one on the server with `needle token create` \
                        and pass it with --token or NEEDLE_TOKEN, or in the header `authorization: \
                        Bearer TOKEN` (exporters: \

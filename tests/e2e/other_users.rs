@@ -73,7 +73,6 @@ fn only_root_and_the_user_of_the_server_destroy_data() {
             ("DELETE", "records?id=order-0003"),
             ("POST", "admin/retention?change=0"),
             ("DELETE", "boards/a"),
-            ("PUT", "boards/a"),
             ("DELETE", "saved-searches/a"),
             ("DELETE", "alerts/rules/a"),
         ] {
@@ -82,6 +81,9 @@ fn only_root_and_the_user_of_the_server_destroy_data() {
             assert_eq!(server.search("*").len(), 3 - usize::from(!route.contains("records")));
             assert_ne!(status(OWNER, method, &route), "403", "{method} {route}");
         }
+
+        // The browser beside the systemd service belongs to another user.
+        assert_ne!(status(OTHER, "PUT", &format!("{url}/api/v1/boards/a")), "403");
 
         let otlp = server.otlp_http();
         let report = cli(OTHER, &["doctor", "--otlp-http", &otlp]).stdout;
