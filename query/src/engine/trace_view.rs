@@ -34,7 +34,7 @@ pub struct TraceView {
     pub sent: Vec<(usize, bool)>,
     /// Why some are missing.
     pub warnings: Vec<String>,
-    /// Whether some are missing because of its size.
+    /// Whether some are missing because of its size, or because they could not be read.
     pub is_cut: bool,
 }
 
@@ -75,7 +75,8 @@ impl QueryEngine {
             if (is_partial || self.filter().is_some()) && view.warnings.is_empty() {
                 view.warnings.clone_from(&page.completeness.reasons);
             }
-            let omitted = page.completeness.omitted;
+            let lacks_records =
+                page.completeness.omitted.is_some() || page.completeness.shards_failed > 0;
             let first = page.trace_ids.iter().min().copied().unwrap_or(view.id);
             // The logs of a node may go on over several pages.
             for node in page.nodes.into_iter().filter(|it| !it.missing || it.logs_total > 0) {
@@ -92,7 +93,7 @@ impl QueryEngine {
                 view.note_first(records);
             }
             if request.cursor.is_none() || view.is_cut {
-                if omitted.is_some() && !view.is_cut {
+                if lacks_records && !view.is_cut {
                     view.mark_cut(view.warnings.join("; "));
                 }
                 break;
@@ -160,7 +161,7 @@ impl TraceView {
         let span = &mut self.spans[place];
         match detail {
             TraceDetail::Whole => {
-                span.events.extend(node.logs.iter().map(|it| event_of(&it.record)))
+                span.events.extend(node.logs.iter().map(|it| event_of(&it.record)));
             }
             TraceDetail::Shape => {
                 (span.common.attributes, span.events, span.links, span.status_message) =

@@ -5,8 +5,9 @@ mod mixed;
 mod parsers;
 mod tail;
 
+use needle_test_support::files::files_with;
 use needle_test_support::grafana::{
-    REQUEST, START, ask, check_cases, send, span, spans_of, trace_id,
+    REQUEST, START, ask, check_cases, nanos, send, span, spans_of, trace_id,
 };
 use opentelemetry_proto::tonic::trace::v1::TracesData;
 use prost::Message;
@@ -241,6 +242,35 @@ fn a_parameter_that_would_change_the_answer_is_read_or_refused() {
     assert_eq!(get("/tempo/api/search?q={}&since=1h")["traces"], json!([]));
     let names = get("/tempo/api/v2/search/tags?scope=resource&limit=1");
     assert_eq!(names["scopes"][0]["tags"], json!(["service.name"]));
+}
+
+#[test]
+fn an_answer_without_the_records_of_a_damaged_shard_is_marked() {
+    let mut server = shop();
+    server.flush();
+    let late = spans_of(&[("latecomer", vec![span('a', [9, 1], "late", 2, [1_010, 1_020])])]);
+    server.post("/v1/traces", "application/json", late).expect(200);
+    let line = json!({"stream": {"app": "latecomer"}, "values": [[nanos(2_000), "late"]]});
+    let streams = json!({"streams": [line]}).to_string();
+    server.post("/loki/api/v1/push", "application/json", streams).expect(204);
+    server.flush();
+    let lists = [
+        "/loki/api/v1/label/app/values?start=@0&end=@20",
+        "/tempo/api/v2/search/tag/resource.service.name/values?start=@0&end=@20",
+    ];
+    let marks = |server: &Server| {
+        let trace = ask(&server.url(), &format!("/tempo/api/traces/{}", trace_id('a')));
+        let is_marked = |path| ask(&server.url(), path).header("needle-completeness") == "partial";
+        (lists.map(is_marked), trace.text().contains("needle.partial"))
+    };
+    assert_eq!(marks(&server), ([false; 2], false));
+
+    server.stop();
+    for shard in files_with(&server.data().join("default"), "latecomer") {
+        std::fs::write(shard, "damaged").unwrap();
+    }
+    server.start_again();
+    assert_eq!(marks(&server), ([true; 2], true));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Reads a request to the API of another tool, and runs its queries.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::extract::{Form, FromRequest as _, FromRequestParts as _, RawPathParams, Request};
@@ -38,6 +40,8 @@ pub(in crate::api) struct Call {
     pub(in crate::api) timeout: Duration,
     /// Those of the path, of the query string and of a form.
     parameters: Vec<(String, String)>,
+    /// Whether one of its queries has had a partial answer.
+    pub(super) is_partial: Arc<AtomicBool>,
 }
 
 /// The time range of the buckets that end at some times, and so long before it.
@@ -45,12 +49,6 @@ pub(in crate::api) fn range_of(times: SampleTimes, reach_ns: i64) -> Range {
     let after = |time: i64| Some(UnixNanos(time.saturating_add(1).try_into().unwrap_or(0)));
     let start = times.first_ns.saturating_sub(times.step_ns.max(reach_ns));
     (after(start), after(times.last_ns()))
-}
-
-/// Why an answer is partial.
-pub(in crate::api) fn reasons(completeness: &Completeness) -> Vec<String> {
-    let is_partial = completeness.state == CompletenessState::Partial;
-    completeness.reasons.iter().filter(|_| is_partial).cloned().collect()
 }
 
 impl Call {
@@ -72,7 +70,9 @@ impl Call {
         let engine = web.engine().clone();
         let search_engine = engine.clone();
         let timeout = Duration::ZERO;
-        let mut call = Call { web, tenant, parts, engine, search_engine, timeout, parameters };
+        let is_partial = Arc::default();
+        let mut call =
+            Call { web, tenant, parts, engine, search_engine, timeout, parameters, is_partial };
         let asked = call.duration_ns("timeout")?.map(|it| Duration::from_nanos(it.unsigned_abs()));
         call.timeout = call.web.settings().query_timeout(asked);
         let allows_partial = call.get("allow_partial").map(str::to_owned);
@@ -138,6 +138,15 @@ impl Call {
         self.parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
+    /// Returns why an answer is partial, and then marks the response as partial.
+    pub(in crate::api) fn reasons(&self, completeness: &Completeness) -> Vec<String> {
+        if completeness.state != CompletenessState::Partial {
+            return Vec::new();
+        }
+        self.is_partial.store(true, Ordering::Relaxed);
+        completeness.reasons.clone()
+    }
+
     /// The keys of the attributes in a time range.
     pub(in crate::api) async fn keys(&self, range: Range) -> Result<KnownKeys, ApiError> {
         Ok(self.engine.known_keys(&self.tenant, range).await?)
@@ -182,7 +191,7 @@ impl Call {
         loop {
             request.limit = request.limit.min(self.web.settings().search_limit_max);
             let page = self.search_engine.search(&self.tenant, request.clone()).await?;
-            warnings.extend(reasons(&page.completeness));
+            warnings.extend(self.reasons(&page.completeness));
             (request.limit, request.cursor) = (take(page.records), page.next_cursor);
             let is_last = request.cursor.is_none() || page.completeness.covered.is_some();
             if request.limit == 0 || is_last {

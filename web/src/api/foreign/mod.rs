@@ -5,16 +5,19 @@ mod call;
 pub(super) mod otlp;
 mod times;
 
+use std::sync::atomic::Ordering;
+
 use axum::extract::Request;
-use axum::http::StatusCode;
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on};
 use futures::future::BoxFuture;
 use utoipa::openapi::path::{OperationBuilder, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{HttpMethod, Object, Paths, Required, Type};
 
-pub(super) use self::call::{ANSWER_SPANS_MAX, Call, range_of, reasons};
+pub(super) use self::call::{ANSWER_SPANS_MAX, Call, range_of};
 use crate::access::{Access, Routes};
+use crate::api::v1::table::COMPLETENESS;
 use crate::error::ApiError;
 use crate::middleware::in_time;
 use crate::state::Web;
@@ -47,11 +50,7 @@ impl ForeignApi {
         for &(rest, summary, handler) in self.routes {
             let (path, refusal) = (format!("{}{rest}", self.prefix), self.refusal);
             let serve = move |web: Web, request: Request| async move {
-                let answer = async {
-                    let call = Call::of(web, request).await?;
-                    in_time(call.timeout, async { Ok(handler(call).await) }).await?
-                };
-                answer.await.unwrap_or_else(|error| error.in_form(refusal))
+                respond(handler, web, request).await.unwrap_or_else(|error| error.in_form(refusal))
             };
             let (mut paths, mut filter) = (Paths::new(), MethodFilter::GET);
             paths.add_path_operation(
@@ -68,6 +67,17 @@ impl ForeignApi {
         }
         routes
     }
+}
+
+/// Runs a handler. A header marks a partial answer, because not every form has a place for that.
+async fn respond(handler: Handler, web: Web, request: Request) -> Answer {
+    let call = Call::of(web, request).await?;
+    let is_partial = call.is_partial.clone();
+    let mut response = in_time(call.timeout, async { Ok(handler(call).await) }).await??;
+    if is_partial.load(Ordering::Relaxed) {
+        response.headers_mut().insert(COMPLETENESS, HeaderValue::from_static("partial"));
+    }
+    Ok(response)
 }
 
 fn operation(method: &str, path: &str, summary: &str) -> OperationBuilder {

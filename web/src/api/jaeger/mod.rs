@@ -13,7 +13,7 @@ use needle_query::{PeerNaming, Query, ServicesRequest, TraceView, quoted_text};
 use serde_json::{Value, json};
 
 use self::search::{OLD, V3, traces};
-use super::foreign::{Answer, Call, ForeignApi, otlp, reasons};
+use super::foreign::{Answer, Call, ForeignApi, otlp};
 use super::v1::response;
 use crate::error::ApiError;
 
@@ -81,7 +81,7 @@ async fn groups(
     };
     let mut groups: Vec<Vec<String>> = table.rows().map(|row| texts(&row)).collect();
     groups.sort();
-    Ok((groups, reasons(&table.completeness)))
+    Ok((groups, call.reasons(&table.completeness)))
 }
 
 async fn services(call: Call, is_v3: bool) -> Answer {
@@ -170,5 +170,5 @@ async fn dependencies(call: Call) -> Answer {
     let edges =
         edges.map(|it| json!({"parent": it.caller, "child": it.callee, "callCount": it.calls}));
     let edges = Value::from_iter(edges);
-    listed(|| edges, reasons(&graph.completeness)).await
+    listed(|| edges, call.reasons(&graph.completeness)).await
 }

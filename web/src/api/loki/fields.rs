@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::queries::lines;
 use super::streams::logs;
 use super::{parsed, success};
-use crate::api::foreign::{Answer, Call, reasons};
+use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
 use crate::error::ApiError;
 
@@ -113,7 +113,8 @@ pub(super) async fn patterns(call: Call) -> Answer {
             PatternsRequest { query, start, end, buckets, limit: Some(PATTERNS), since: None };
         answers.push(call.engine.patterns(&call.tenant, request).await?);
     }
-    let warnings = BTreeSet::from_iter(answers.iter().flat_map(|it| reasons(&it.completeness)));
+    let warnings =
+        BTreeSet::from_iter(answers.iter().flat_map(|it| call.reasons(&it.completeness)));
     let data = move || {
         let patterns =
             answers.iter().flat_map(|found| found.patterns.iter().map(move |it| (it, found)));

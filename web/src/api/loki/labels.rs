@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::queries::{matrix, series as samples, vector};
 use super::{parsed, success};
-use crate::api::foreign::{Answer, Call, reasons};
+use crate::api::foreign::{Answer, Call};
 use crate::api::v1::parameters::names as listed;
 use crate::api::v1::response;
 use crate::error::ApiError;
@@ -40,7 +40,8 @@ async fn totals(
         (LogQl::labels(&table, &row), number(lines), number(lines + 1))
     });
     let groups = groups.filter(|(_, lines, _)| *lines > 0).collect();
-    let (warnings, shards) = (reasons(&table.completeness), table.completeness.shards_searched);
+    let (warnings, shards) =
+        (call.reasons(&table.completeness), table.completeness.shards_searched);
     Ok(Totals { groups, warnings, shards })
 }
 
@@ -57,7 +58,7 @@ pub(super) async fn names(call: Call) -> Answer {
     let mut names =
         BTreeSet::from_iter(keys.resource.keys().map(|key| label_name(key).into_owned()));
     names.extend((!keys.columns.is_empty()).then(|| SERVICE_LABEL.to_owned()));
-    Ok(success(reasons(&completeness), || names).await)
+    Ok(success(call.reasons(&completeness), || names).await)
 }
 
 pub(super) async fn values(call: Call) -> Answer {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::streams::{encoding_flags, logs, streams};
 use super::{parsed, success};
-use crate::api::foreign::{Answer, Call, range_of, reasons};
+use crate::api::foreign::{Answer, Call, range_of};
 use crate::error::ApiError;
 
 /// The lines of an answer, by default.
@@ -137,5 +137,6 @@ pub(super) async fn series(
     }
     let query = call.translate(move || query.samples(&keys, times)).await?;
     let table = call.samples(query, times).await?;
-    call.translate(move || Ok((LogQl::series(&table, times), reasons(&table.completeness)))).await
+    let warnings = call.reasons(&table.completeness);
+    call.translate(move || Ok((LogQl::series(&table, times), warnings))).await
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::exemplars::ExemplarSearch;
 use super::{jobs, key_value, parsed, tags};
-use crate::api::foreign::{Answer, Call, range_of, reasons};
+use crate::api::foreign::{Answer, Call, range_of};
 use crate::api::v1::response;
 use crate::error::ApiError;
 
@@ -47,7 +47,7 @@ async fn series(
             }
             (table, attribute) => {
                 let (table, query, keys) = (table?, query.clone(), keys.clone());
-                warnings.extend(reasons(&table.completeness));
+                warnings.extend(call.reasons(&table.completeness));
                 let read = move || query.series(&table, &keys, times, attribute.as_ref());
                 all.extend(response::blocking(read).await);
             }

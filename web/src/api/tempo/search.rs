@@ -48,7 +48,7 @@ pub(super) async fn search(call: Call) -> Answer {
     let found: Vec<Option<Found>> =
         futures::stream::iter(shown).buffered(JOURNEYS_AT_ONCE).try_collect().await?;
     let mut found = Vec::from_iter(found.into_iter().flatten());
-    warnings.extend(found.iter().any(|it| it.is_cut).then(|| "a trace is too large".to_owned()));
+    warnings.extend(found.iter().any(|it| it.is_cut).then(|| "a trace lacks spans".to_owned()));
     found.sort_by_key(|trace| std::cmp::Reverse(trace.start_ns));
     Ok(response::json(move || json!({"traces": described(found), "metrics": jobs(&warnings)}))
         .await)
@@ -80,7 +80,7 @@ fn refuse_bare_tags(call: &Call) -> Result<(), ApiError> {
 struct Found {
     start_ns: u64,
     summary: Json,
-    /// Whether the summary lacks spans, because the trace is too large.
+    /// Whether the summary lacks spans of the trace.
     is_cut: bool,
     sets: Vec<SpanSet<ShownSpan>>,
 }

@@ -11,7 +11,7 @@ use needle_query::model::{Record, Span, TraceId, UnixNanos, Value};
 use needle_query::{KnownKeys, Order, Query, TraceQl};
 
 use super::range;
-use crate::api::foreign::{ANSWER_SPANS_MAX, Call, reasons};
+use crate::api::foreign::{ANSWER_SPANS_MAX, Call};
 use crate::error::ApiError;
 
 /// The traces whose spans one query reads, and the spans on a page of it.
@@ -89,7 +89,7 @@ impl<'c> SpanSets<'c> {
         let query = TraceQl::traces_running_at(time.saturating_i64())?;
         let range = (Some(time.saturating_add_signed(-RUNNING_MAX_NS)), Some(time));
         let table = self.call.table(query, range).await?;
-        self.warnings.extend(reasons(&table.completeness));
+        self.warnings.extend(self.call.reasons(&table.completeness));
         Ok(table.rows().filter_map(|row| TraceId::from_hex(&row[0].text()?)).collect())
     }
 

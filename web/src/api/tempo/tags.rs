@@ -40,7 +40,8 @@ pub(super) async fn attributes(
     call: &Call,
     request: Scope,
 ) -> Result<BTreeSet<SpanAttribute>, ApiError> {
-    let (keys, _) = call.engine.attribute_keys(&call.tenant, request).await?;
+    let (keys, completeness) = call.engine.attribute_keys(&call.tenant, request).await?;
+    call.reasons(&completeness);
     let places = [keys.resource, keys.attributes, keys.events, keys.links, keys.scope];
     let own = places.into_iter().zip(SCOPES).flat_map(|(keys, (_, scope))| {
         let is_own = move |key: &String| {
@@ -88,6 +89,7 @@ pub(super) async fn values(call: Call, has_types: bool) -> Answer {
     let (own_keys, own) = (keys.clone(), attribute.clone());
     let query = call.translate(move || query.values_query(&own_keys, &own)).await?;
     let table = call.table(query, range(&call)?).await?;
+    call.reasons(&table.completeness);
     let answer = move || {
         let describe = |value: Value| {
             let kind = match value {

@@ -36,7 +36,7 @@ mod session;
 mod sql;
 mod status;
 mod suggestions;
-mod table;
+pub(super) mod table;
 mod tail;
 mod time_spent;
 mod ui_settings;

@@ -100,7 +100,7 @@ impl ResponseFormat {
 }
 
 /// Says whether the result is complete, for formats that cannot contain this.
-const COMPLETENESS: HeaderName = HeaderName::from_static("needle-completeness");
+pub(in crate::api) const COMPLETENESS: HeaderName = HeaderName::from_static("needle-completeness");
 
 /// Serializes a table in a format. This happens on a blocking thread, because a large table would
 /// delay other requests.
