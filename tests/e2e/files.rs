@@ -348,6 +348,24 @@ fn a_tail_follows_a_file_through_a_rotation() {
 }
 
 #[test]
+fn a_tail_of_a_pattern_reads_the_file_of_the_next_day() {
+    let machine = Machine::new();
+    let line = |day: u32| format!("2026-07-0{day}T06:00:00Z INFO day {day}\n");
+    let first = machine.write("logs/app-2026-07-01.log", line(1));
+    let arguments = ["tail", "--fields", "message", "--file", "logs/app-*.log"];
+    let mut tail = Process::spawn(&mut machine.command(&arguments));
+    poll("the first day", || (tail.stdout() == "day 1\n").then_some(()));
+
+    machine.write("logs/other.log", line(9));
+    machine.write("logs/app-2026-07-02.log", line(2));
+    fs::remove_file(first).unwrap();
+    poll("the second day", || (tail.stdout() == "day 1\nday 2\n").then_some(()));
+
+    tail.signal(Signal::INT);
+    assert_eq!(tail.wait(), Some(130), "{}", tail.stderr());
+}
+
+#[test]
 fn a_tail_reads_new_documents_at_once_and_not_its_own_output() {
     let machine = Machine::new();
     let span = serde_json::json!([{"traceId": FAILED, "id": FAILED, "name": "pay",

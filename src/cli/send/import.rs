@@ -34,6 +34,8 @@ const UNSKIPPED_BYTES: usize = 4 * BATCH_BYTES;
 /// The inputs, and how they are read.
 pub(crate) struct Import {
     command: Arc<SendCommand>,
+    /// The arguments that are files, folders or patterns.
+    followed: Vec<PathBuf>,
     inputs: Vec<Input>,
     /// The file among the listed ones that is stdout, if there is one.
     outputs: Vec<PathBuf>,
@@ -87,7 +89,8 @@ impl Import {
             ..SendCommand::default()
         };
         let has_unreadable = !unreadable.is_empty();
-        Ok(Import { command: Arc::new(command), inputs, outputs, has_unreadable })
+        let followed = arguments.files.iter().filter(|path| can_follow(path)).cloned().collect();
+        Ok(Import { command: Arc::new(command), followed, inputs, outputs, has_unreadable })
     }
 
     /// Reads all inputs to their end. With a filter, it leaves out batches without a match.
@@ -144,7 +147,7 @@ impl Import {
         let progress = DelayedProgress::start(&self.command, &files);
         let (sender, caught_up) = mpsc::channel();
         let command =
-            SendCommand { files: self.followed(), follow: true, ..(*self.command).clone() };
+            SendCommand { files: self.followed.clone(), follow: true, ..(*self.command).clone() };
         let follower = client.clone();
         let bar = progress.bar.clone();
         let outputs = self.outputs.clone();
@@ -172,19 +175,12 @@ impl Import {
                 exit_on_error(send(&command, &client, [pipe], None, &ProgressBar::hidden()));
             })
         }));
-        if self.followed().is_empty() {
+        if self.followed.is_empty() {
             std::thread::spawn(move || {
                 readers.into_iter().for_each(|reader| drop(reader.join()));
                 at_end();
             });
         }
-    }
-
-    /// The arguments that are files or folders.
-    fn followed(&self) -> Vec<PathBuf> {
-        let is_followed =
-            |path: &&PathBuf| *path != Path::new("-") && (path.is_file() || path.is_dir());
-        self.command.files.iter().filter(is_followed).cloned().collect()
     }
 
     fn imported(&self, sent: &Sent) -> Imported {
@@ -194,6 +190,10 @@ impl Import {
             has_records_without_time: sent.has_records_without_time,
         }
     }
+}
+
+fn can_follow(argument: &Path) -> bool {
+    argument != "-" && (argument.is_file() || argument.is_dir() || patterns::is_pattern(argument))
 }
 
 /// Whether the output of this process goes into a file.

@@ -12,17 +12,22 @@ use super::input::Unreadable;
 
 const WILDCARDS: [char; 3] = ['*', '?', '['];
 
+/// Whether an argument has a wildcard, and is not the name of a file.
+pub(super) fn is_pattern(argument: &Path) -> bool {
+    argument.to_string_lossy().contains(WILDCARDS) && !argument.exists()
+}
+
 /// The argument itself if it exists or is no pattern; else the files and folders that it matches.
 /// The folders that cannot be listed are added to `unreadable`.
 pub(super) fn expand(
     argument: &Path,
     unreadable: &mut Vec<Unreadable>,
 ) -> anyhow::Result<Vec<PathBuf>> {
-    let text = argument.to_string_lossy();
-    if !text.contains(WILDCARDS) || argument.exists() {
+    if !is_pattern(argument) {
         return Ok(vec![argument.to_owned()]);
     }
 
+    let text = argument.display();
     let mut paths = vec![PathBuf::new()];
     for (position, component) in argument.iter().enumerate() {
         let name = component.to_string_lossy();

@@ -3,6 +3,7 @@
 //! The server ends with this process, so no journal is kept. A file may be rotated at any time, so
 //! it is imported only while its path leads to the file that was found there.
 
+use std::cell::LazyCell;
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -13,6 +14,7 @@ use jiff::Timestamp;
 use super::super::SendCommand;
 use super::super::input::Input;
 use super::super::pass::{self, Sent};
+use super::super::patterns;
 use super::super::tally::Tally;
 use super::followed_file::RECORD_SILENCE;
 use super::journal::State;
@@ -62,16 +64,10 @@ pub(in super::super) fn run_in_process(
     sent.has_records_without_time |= follower.tally.has_records_without_time();
     caught_up(sent, !followed.is_empty());
 
-    // The tracker also knows the archives beside a named log, which no other command reads.
-    let named = Vec::from_iter(command.files.iter().filter_map(|path| path.canonicalize().ok()));
-    let is_named = |archive: &Archive| {
-        archive.input.path.iter().any(|path| named.iter().any(|named| path.starts_with(named)))
-    };
-
     // Other archives were renamed or have appeared since the command listed the files.
     loop {
-        let archives = follower.tracker.take_archives().into_iter().filter(is_named);
-        let new = archives.filter_map(|archive| imported.claim_archive(archive));
+        let archives = named_only(follower.tracker.take_archives(), &command.files);
+        let new = archives.into_iter().filter_map(|archive| imported.claim_archive(archive));
         pass::send(&once, client, new, None, &ProgressBar::hidden())?;
 
         let next_search = Instant::now() + SEARCH_INTERVAL;
@@ -82,6 +78,18 @@ pub(in super::super) fn run_in_process(
         }
         follower.tracker.search(Timestamp::now(), &mut follower.outbox);
     }
+}
+
+/// Drops the archives that only lie beside a named log, which no other command reads.
+fn named_only(mut archives: Vec<Archive>, arguments: &[PathBuf]) -> Vec<Archive> {
+    let named = LazyCell::new(|| {
+        let paths = arguments.iter().flat_map(|it| patterns::expand(it, &mut Vec::new())).flatten();
+        Vec::from_iter(paths.filter_map(|path| path.canonicalize().ok()))
+    });
+    archives.retain(|archive| {
+        archive.input.path.iter().any(|path| named.iter().any(|named| path.starts_with(named)))
+    });
+    archives
 }
 
 /// Sends one batch at a time, because the server of this process answers at once.

@@ -6,6 +6,7 @@ use std::os::unix::fs::DirEntryExt;
 use std::path::{Path, PathBuf};
 
 use super::super::input::{Input, Listing};
+use super::super::patterns;
 use super::outbox::Outbox;
 use super::position::{Identity, Log, Position, Stamp};
 use super::rotation;
@@ -57,15 +58,7 @@ pub(super) fn list<'p>(
     for path in arguments {
         let argument = argument_name(path);
         let known = logs_by_argument.remove(&*argument).unwrap_or_default();
-        let mut listing = Listing::default();
-        // A log is missing for a moment while it is rotated.
-        if let Some(error) = listing.add(path).err().filter(|_| known.is_empty() || path.exists()) {
-            outbox.say_unreadable(format!(
-                "{} cannot be read: {error}; waiting for it",
-                path.display()
-            ));
-        }
-        listing.unreadable.iter().for_each(|error| outbox.say_unreadable(error.to_string()));
+        let listing = list_argument(path, !known.is_empty(), outbox);
         let folder = path.canonicalize().ok().filter(|folder| folder.is_dir());
         let is_outside = |log: &Path| folder.as_ref().is_none_or(|it| !log.starts_with(it));
         let inputs = listing.inputs.iter().chain(&listing.dangling);
@@ -89,6 +82,26 @@ pub(super) fn list<'p>(
     }
     outside.iter().for_each(|(folder, logs)| found.add_rotated(folder, logs, &inodes));
     found.candidates
+}
+
+/// The present files of a file, a folder or a pattern. A log is missing for a moment while it is
+/// rotated, so that is no error for an argument with known logs.
+fn list_argument(argument: &Path, has_logs: bool, outbox: &mut Outbox) -> Listing {
+    let mut listing = Listing::default();
+    let paths = patterns::expand(argument, &mut listing.unreadable).unwrap_or_else(|error| {
+        if !has_logs {
+            outbox.say_unreadable(format!("{error:#}; waiting for one"));
+        }
+        Vec::new()
+    });
+    for path in paths {
+        if let Some(error) = listing.add(&path).err().filter(|_| !has_logs || path.exists()) {
+            let name = path.display();
+            outbox.say_unreadable(format!("{name} cannot be read: {error}; waiting for it"));
+        }
+    }
+    listing.unreadable.iter().for_each(|error| outbox.say_unreadable(error.to_string()));
+    listing
 }
 
 fn log_of(input: &Input) -> Option<Log> {
