@@ -83,6 +83,17 @@ fn the_pages_of_a_search_have_each_record_once() {
 }
 
 #[test]
+fn a_page_has_fewer_rows_if_the_fields_of_steps_are_large() {
+    let server = Server::start_with(&[LIMIT]);
+    for n in 0..RECORDS {
+        server.send_lines(&[line(n)]);
+        server.flush();
+    }
+    let parameters = [("q", "* | set a = upper(dump) | set b = lower(dump)"), ("order", "asc")];
+    assert_eq!(numbers(items(&pages(&server, "/api/v1/search", &parameters), "records")), all());
+}
+
+#[test]
 fn the_pages_of_a_journey_and_its_file_have_each_record_once() {
     in_each_state(|server| {
         let pages = pages(server, &format!("/api/v1/journey/{ID}"), &[]);

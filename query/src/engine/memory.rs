@@ -111,6 +111,11 @@ impl QueryMemory {
         self.hold(Held::Work, bytes.min(self.bytes_max() / 2))
     }
 
+    /// Whether it has lacked memory that it would get after a wait.
+    pub(super) fn can_wait_for_more(&self) -> bool {
+        (1..=self.grant_bytes_max).contains(&self.state.lock().lacked)
+    }
+
     pub(super) fn is_refused(&self) -> bool {
         self.is_refused.load(Ordering::Relaxed)
     }

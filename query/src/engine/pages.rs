@@ -15,6 +15,8 @@ use crate::search;
 /// years, and each costs a plan.
 const FIRST_SLICE_NS: u64 = 1_000_000_000;
 const SLICE_GROWTH: u64 = 8;
+/// A page whose rows do not fit into memory is tried again with this fraction of them.
+const ROWS_REDUCTION: usize = 8;
 
 /// A position in the order of records.
 type Place = (UnixNanos, RecordId);
@@ -49,16 +51,19 @@ impl Selection {
     }
 
     fn page_of_steps(&self, request: &SearchRequest) -> Result<SearchAnswer, QueryError> {
-        let (limit, is_sorted) = (search::limit_of(request)?, self.query.sorts());
-        let (from, rows) = if is_sorted {
-            let from = request.cursor.as_deref().map(|text| cursor::to_sorted(request.order, text));
-            self.sorted_rows_from(from.transpose()?, request.order, limit + 1)?
-        } else {
-            let from = request.cursor.as_deref().map(|text| cursor::to_row(request.order, text));
-            let from = from.transpose()?;
-            (PageStart::After(from), self.rows_from(from, request.order, limit + 1)?)
+        let limit = search::limit_of(request)?;
+        let (mut count, charges) = (limit, self.context.report.charges());
+        let (from, rows) = loop {
+            match self.rows_of_page(request, count + 1) {
+                // The fields that steps have set may be too large for so many rows.
+                Err(QueryError::TooLarge(_)) if count > 1 && self.needs_fewer_rows() => {
+                    self.context.report.release_charges(charges);
+                    count = count.div_ceil(ROWS_REDUCTION);
+                }
+                rows => break rows?,
+            }
         };
-        let page = &rows[..rows.len().min(limit)];
+        let page = &rows[..rows.len().min(count)];
         let (found, taken) =
             self.context.snapshot.records_of_rows(page, &self.context.cancelled())?;
         let mut answer = SearchAnswer {
@@ -86,8 +91,28 @@ impl Selection {
         Ok(answer)
     }
 
-    /// The first `count` sorted rows after a position. It sorts again, and finds the last row of the
-    /// earlier page. New records may have moved that back.
+    /// Whether fewer rows may need less memory, while waiting would not give the query more.
+    fn needs_fewer_rows(&self) -> bool {
+        self.query.sets_fields()
+            && self.context.memory.as_ref().is_none_or(|memory| !memory.can_wait_for_more())
+    }
+
+    /// The first `count` rows after the cursor of a request.
+    fn rows_of_page(
+        &self,
+        SearchRequest { cursor, order, .. }: &SearchRequest,
+        count: usize,
+    ) -> Result<(PageStart, Vec<DerivedRow>), QueryError> {
+        if self.query.sorts() {
+            let from = cursor.as_deref().map(|text| cursor::to_sorted(*order, text));
+            return self.sorted_rows_from(from.transpose()?, *order, count);
+        }
+        let from = cursor.as_deref().map(|text| cursor::to_row(*order, text)).transpose()?;
+        Ok((PageStart::After(from), self.rows_from(from, *order, count)?))
+    }
+
+    /// The first `count` sorted rows after a position. It sorts again, and finds the last row of
+    /// the earlier page. New records may have moved that back.
     fn sorted_rows_from(
         &self,
         from: Option<SortedPosition>,

@@ -90,6 +90,16 @@ impl Report {
         self.0.lock().charges.push(charge);
     }
 
+    /// The number of the charges that it keeps.
+    pub(super) fn charges(&self) -> usize {
+        self.0.lock().charges.len()
+    }
+
+    /// Gives back the memory of all charges but the first ones.
+    pub(super) fn release_charges(&self, kept: usize) {
+        self.0.lock().charges.truncate(kept);
+    }
+
     /// The error that stops a scan. The query then fails with `error`.
     pub(super) fn stop(&self, error: QueryError) -> ReadError {
         self.0.lock().error = Some(error);

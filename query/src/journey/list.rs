@@ -111,6 +111,9 @@ impl Matches {
             let found = read.search(&self.rest)?;
             self.has_unread = found.more && !found.records.is_empty();
             self.rest.after = found.records.last().map(place_of);
+            // After a page of large records, the next search need not find many more than fit.
+            let limit_max = self.rest.limit.max(JOURNEYS_SCAN_RECORDS);
+            self.rest.limit = (2 * found.records.len()).clamp(1, limit_max);
             self.coverage.include(found.coverage);
             self.unused = found.records.into();
         }
