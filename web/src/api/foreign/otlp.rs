@@ -47,6 +47,16 @@ pub(in crate::api) fn json(data: &otlp::TracesData) -> serde_json::Value {
     json
 }
 
+/// Puts a large value into an object. As an argument of `json!` it would be copied.
+pub(in crate::api) fn with_member(
+    mut object: serde_json::Value,
+    key: &str,
+    value: serde_json::Value,
+) -> serde_json::Value {
+    object[key] = value;
+    object
+}
+
 fn scope_spans(scope: &Attributes) -> otlp::ScopeSpans {
     let member = |name: &str| scope.iter().find(|(key, _)| key == name).map(|(_, value)| value);
     let text = |name| member(name).map(Value::text).unwrap_or_default();

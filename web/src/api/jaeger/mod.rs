@@ -58,7 +58,8 @@ fn v3_refusal(status: StatusCode, message: String) -> Response {
 
 fn envelope(data: Value, errors: Value) -> Value {
     let total = data.as_array().map_or(0, Vec::len);
-    json!({"data": data, "total": total, "limit": 0, "offset": 0, "errors": errors})
+    let envelope = json!({"data": null, "total": total, "limit": 0, "offset": 0, "errors": errors});
+    otlp::with_member(envelope, "data", data)
 }
 
 /// An answer of the old API, which has a place for what is missing.
@@ -121,7 +122,8 @@ async fn shown(views: Vec<TraceView>, warnings: Vec<String>, is_v3: bool) -> Ans
         return Ok(v3_refusal(StatusCode::NOT_FOUND, "No traces found".to_owned()));
     }
     let spans = Vec::from_iter(views.into_iter().flat_map(|view| view.spans));
-    Ok(response::json(move || json!({"result": otlp::json(&otlp::traces_data(&spans))})).await)
+    let result = move || otlp::json(&otlp::traces_data(&spans));
+    Ok(response::json(move || otlp::with_member(json!({}), "result", result())).await)
 }
 
 /// A raw trace has only the spans that were sent, as they were sent (`raw_traces` in jaeger-idl).

@@ -6,6 +6,8 @@ use needle_query::TraceView;
 use needle_query::model::{Span, SpanEvent, StatusCode, TraceId, Value};
 use serde_json::{Map, Value as Json, json};
 
+use crate::api::foreign::otlp::with_member;
+
 pub(super) fn trace(view: &TraceView) -> Json {
     let (mut ids, mut processes) = (std::collections::HashMap::new(), Map::new());
     let spans = Vec::from_iter(view.spans.iter().map(|span| {
@@ -19,7 +21,8 @@ pub(super) fn trace(view: &TraceView) -> Json {
     }));
     let warnings = Some(&view.warnings).filter(|warnings| !warnings.is_empty());
     let id = id_text(view.id);
-    json!({"traceID": id, "spans": spans, "processes": processes, "warnings": warnings})
+    let trace = json!({"traceID": id, "spans": null, "processes": processes, "warnings": warnings});
+    with_member(trace, "spans", Json::Array(spans))
 }
 
 /// An id of 64 bits has 16 digits.
@@ -38,7 +41,7 @@ fn span_of(span: &Span, trace: TraceId, process: &str) -> Json {
         .links
         .iter()
         .filter_map(|it| Some(reference("FOLLOWS_FROM", it.trace_id?, it.span_id?.to_string())));
-    json!({
+    let own = json!({
         "traceID": id_text(trace),
         "spanID": span.common.span_id.map(|id| id.to_string()),
         "operationName": span.name,
@@ -46,10 +49,11 @@ fn span_of(span: &Span, trace: TraceId, process: &str) -> Json {
         "startTime": span.common.time.0 / 1_000,
         "duration": span.duration_ns.max(0) / 1_000,
         "tags": tags_of(span),
-        "logs": Json::from_iter(span.events.iter().map(log_of)),
+        "logs": null,
         "processID": process,
         "warnings": null,
-    })
+    });
+    with_member(own, "logs", span.events.iter().map(log_of).collect())
 }
 
 fn tags_of(span: &Span) -> Json {

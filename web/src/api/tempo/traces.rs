@@ -45,9 +45,12 @@ pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
         let mut trace = otlp::json(&otlp::traces_data(&view.spans));
         as_protobuf_json(&mut trace);
         match (is_wrapped, is_partial) {
-            (false, _) => json!({"batches": trace["resourceSpans"].take()}),
-            (true, false) => json!({"trace": trace}),
-            (true, true) => json!({"trace": trace, "status": "PARTIAL", "message": message}),
+            (false, _) => otlp::with_member(json!({}), "batches", trace["resourceSpans"].take()),
+            (true, false) => otlp::with_member(json!({}), "trace", trace),
+            (true, true) => {
+                let partial = json!({"trace": null, "status": "PARTIAL", "message": message});
+                otlp::with_member(partial, "trace", trace)
+            }
         }
     };
     Ok(response::json(answer).await)

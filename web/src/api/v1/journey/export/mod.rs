@@ -75,7 +75,11 @@ pub(crate) async fn export(
         }
     };
     let parameters = JourneyParameters { inferred, corrected, ..JourneyParameters::default() };
-    let parts = JourneyParts { request: parameters.request(id.clone())?, web, tenant, timeout };
+    let request = parameters.request(id.clone())?;
+
+    // A page of HTML has only one part, so that is as large as it may be.
+    let bytes_max = web.engine().response_bytes_max() / PART_COPIES / if is_html { 1 } else { 4 };
+    let parts = JourneyParts { web, tenant, request, timeout, bytes_max };
     let first = parts.read(None).await?;
     expect_exportable(&first, is_html)?;
     let (content_type, extension, body) = if is_html {
@@ -130,6 +134,8 @@ struct JourneyParts {
     tenant: Tenant,
     request: JourneyRequest,
     timeout: Timeout,
+    /// A part ends with the page that reaches this size.
+    bytes_max: usize,
 }
 
 impl JourneyParts {
@@ -145,7 +151,7 @@ impl JourneyParts {
             |cursor| engine.journey(tenant, JourneyRequest { cursor, ..self.request.clone() });
         let Some(mut part) = page_at(cursor).await? else { return Ok(None) };
         let mut bytes = record_bytes(&part.nodes);
-        while PART_COPIES * bytes < engine.response_bytes_max()
+        while bytes < self.bytes_max
             && let Some(cursor) = part.next_cursor.take()
         {
             let Some(page) = page_at(Some(cursor)).await? else { return Ok(None) };
