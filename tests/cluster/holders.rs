@@ -3,7 +3,7 @@
 use needle_test_support::recipes;
 use needle_test_support::relations::{self, Shop};
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::answers::{QUESTIONS, without_places};
 use crate::harness::{Process, Server, json_lines, needle, poll, request};
@@ -68,6 +68,34 @@ fn three_query_nodes_hold_each_record_once_and_answer_as_one_machine() {
     let all = cluster.node("all");
     all.flush(true);
     assert_same(&all, &one);
+}
+
+#[test]
+fn holders_send_large_records_in_parts_and_pages_have_each_once() {
+    const LARGE_RECORDS: u64 = 40;
+    let cluster = cluster();
+    let (ingest, nodes) = (cluster.node("ingest"), [(); 2].map(|()| cluster.node("query")));
+    for n in 0..LARGE_RECORDS {
+        ingest.send(&[json!({"time": 1_767_323_045, "service": "shop", "n": n,
+            "request_id": "7f3a9c1e5b2d", "msg": "x".repeat(1_000_000)})]);
+    }
+
+    // One of the two asks the other for at least half of them.
+    for node in &nodes {
+        for (path, order) in [("search", Some(("order", "asc"))), ("journey/7f3a9c1e5b2d", None)] {
+            let (mut found, mut pages, mut cursor) = (Vec::new(), 0, Some(String::new()));
+            while let Some(from) = cursor {
+                let parameters = Vec::from_iter(order.into_iter().chain([("cursor", &*from)]));
+                let page = node.get(&format!("/api/v1/{path}"), &parameters).expect(200);
+                let records = page.get("records").unwrap_or(&page["nodes"][0]["logs"]);
+                let number = |record: &Value| record["attributes"]["n"].as_u64().unwrap();
+                found.extend(records.as_array().unwrap().iter().map(number));
+                (pages, cursor) = (pages + 1, page["next_cursor"].as_str().map(str::to_owned));
+            }
+            assert_eq!((found, pages), (Vec::from_iter(0..LARGE_RECORDS), 2), "{path}");
+        }
+        assert_eq!(node.metric(FAILED_PARTS), 0);
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Journey, JourneyHead, JourneyNode, Skeleton } from "../api";
-import { HEAD, NODE } from "../api/samples";
+import { HEAD, LOG, NODE } from "../api/samples";
 import { errorRows, findRows } from "./find";
 import { loadJourney, NodeSource, type LoadedJourney } from "./load";
 import { buildMarks, gapText } from "./marks";
@@ -222,6 +222,21 @@ describe("a node of a large journey", () => {
     const asked = serve([node(0), node(1)]);
     await new NodeSource(question, "a-b-c").node(outline([29_000, 1]), 1);
     expect(asked).toEqual(["/api/v1/journey/x?limit=1&cursor=n1.0.a-b-c&rows=true"]);
+  });
+
+  it("comes whole from pages that end early", async () => {
+    const logs = (body: string) => ({ logs: [{ ...LOG, body }], logs_total: 2 });
+    const pages: Record<string, Pick<Journey, "nodes" | "next_cursor">> = {
+      n0: { nodes: [node(0)], next_cursor: "n1" },
+      n1: { nodes: [node(1, logs("first"))], next_cursor: "n1.1" },
+      "n1.1": { nodes: [node(1, logs("second"))], next_cursor: null },
+    };
+    vi.stubGlobal("fetch", async (address: string) => {
+      const cursor = new URL(address, "http://needle").searchParams.get("cursor") ?? "";
+      return new Response(JSON.stringify({ ...HEAD, ...pages[cursor] }));
+    });
+    const whole = await new NodeSource(question).node(outline([1, 2]), 1);
+    expect(whole.logs.map((log) => log.body)).toEqual(["first", "second"]);
   });
 
   it("is not taken for another when the journey has changed", async () => {
