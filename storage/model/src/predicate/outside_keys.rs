@@ -9,7 +9,7 @@ use regex::Regex;
 
 use super::evaluate::body_holds;
 use super::every_value::ValueSearch;
-use super::texts::some_text;
+use super::texts::{some_text, some_text_of_body};
 use super::value_test::text_matches;
 use super::{Comparison, Field, FieldTest, Predicate, TextTest, without};
 use crate::RecordsView;
@@ -61,8 +61,8 @@ impl Predicate {
                 field: Field::Body,
                 test: test @ (FieldTest::Text(_) | FieldTest::Compare(Comparison::Equal, _)),
             } => narrowed(&mut |row| {
-                let body = view.body(row).unwrap_or_default();
-                matches_outside_keys(body, |text| body_holds(test, text))
+                let matches = |part: &str| body_holds(test, part);
+                some_text_of_body(view, row, |text| matches_outside_keys(text, matches))
             }),
             _ => self.select(view, rows),
         }
