@@ -252,7 +252,7 @@ fn an_answer_without_the_records_of_a_damaged_shard_is_marked() {
     server.post("/v1/traces", "application/json", late).expect(200);
     let line = json!({"stream": {"app": "latecomer"}, "values": [[nanos(2_000), "late"]]});
     let streams = json!({"streams": [line]}).to_string();
-    server.post("/loki/api/v1/push", "application/json", streams).expect(204);
+    assert_eq!(server.post("/loki/api/v1/push", "application/json", streams).status, 204);
     server.flush();
     let lists = [
         "/loki/api/v1/label/app/values?start=@0&end=@20",
