@@ -71,6 +71,13 @@ fn place_keys() -> Vec<&'static str> {
     of_process.chain(KUBERNETES.into_iter().flat_map(KubernetesName::keys)).collect()
 }
 
+/// The keys that the short names of fields stand for, such as `http.route`.
+fn convention_keys() -> impl Iterator<Item = &'static str> {
+    let of_record = fields::OF_RECORD.iter().flat_map(|(_, convention)| convention.keys());
+    let labels = KUBERNETES.iter().flat_map(|name| name.labels.iter().copied());
+    place_keys().into_iter().chain(of_record).chain(labels)
+}
+
 fn meant_name(name: &str) -> Option<&'static str> {
     nearest(name, &[&NAMES[..], &place_keys()].concat())
 }
@@ -108,7 +115,7 @@ fn unknown_name(test: &Predicate) -> Option<&String> {
         Predicate::Field { field: Field::Anywhere(keys), .. } => Some(&keys[0]).filter(|name| {
             !fields::is_known(name)
                 && !fields::has_other_meaning(name)
-                && !place_keys().contains(&name.as_str())
+                && !convention_keys().any(|key| key == name.as_str())
         }),
         Predicate::Field { field: field @ Field::Resource(keys), .. } if !is_fallback(field) => {
             let is_mistyped = |key: &&String| {
