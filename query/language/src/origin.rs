@@ -74,8 +74,7 @@ fn place_keys() -> Vec<&'static str> {
 /// The keys that the short names of fields stand for, such as `http.route`.
 fn convention_keys() -> impl Iterator<Item = &'static str> {
     let of_record = fields::OF_RECORD.iter().flat_map(|(_, convention)| convention.keys());
-    let labels = KUBERNETES.iter().flat_map(|name| name.labels.iter().copied());
-    place_keys().into_iter().chain(of_record).chain(labels)
+    place_keys().into_iter().chain(of_record)
 }
 
 fn meant_name(name: &str) -> Option<&'static str> {
