@@ -147,6 +147,21 @@ fn a_follower_waits_through_an_outage_at_its_start_and_ends_at_a_refusal() {
 }
 
 #[test]
+fn a_follower_keeps_the_lines_that_a_wrong_port_has_refused() {
+    let stub = Stub::start();
+    let folder = logs(1);
+    let flags = ["--follow", "--state", "state"];
+    let mut follower = stub.send(folder.path(), &flags);
+    let refusal = (StatusCode::BAD_REQUEST, "this port speaks TLS".to_owned());
+    stub.requests(1).remove(0).answer.send(refusal).unwrap();
+    assert_eq!(follower.wait(), Some(2));
+    follower.wait_for_text("this port speaks TLS");
+
+    let _again = stub.send(folder.path(), &flags);
+    assert_eq!(stub.requests(1)[0].body, "job 00\n");
+}
+
+#[test]
 fn a_follower_has_one_request_for_each_of_many_logs_and_repeats_them_after_a_kill() {
     const FOLLOW: [&str; 3] = ["--follow", "--state", "state"];
     let stub = Stub::start();

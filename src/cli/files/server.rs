@@ -185,9 +185,10 @@ fn settings(folder: &Path, purpose: Purpose) -> anyhow::Result<Settings> {
     let storage = &mut settings.storage;
     storage.is_temporary = true;
     storage.disk_reserve_bytes = 0;
-    if purpose != Purpose::Follow {
-        storage.flush_bytes = storage.flush_bytes.min(24 << 20);
-    }
+
+    // A command that follows drops most records before a flush would write them.
+    let flush_bytes = if purpose == Purpose::Follow { 32 << 20 } else { 24 << 20 };
+    storage.flush_bytes = storage.flush_bytes.min(flush_bytes);
     storage.memtable_bytes_max = storage.memtable_bytes_max.min(64 << 20);
     storage.merge_bytes_max = storage.merge_bytes_max.min(32 << 20);
 

@@ -112,6 +112,14 @@ impl Sender {
             return self.taken(batch, response);
         }
 
+        // needle refuses records in JSON or protobuf. Any other 400 is about the address, as that
+        // of a port with TLS is, so `--follow` must not go past these lines.
+        let content_type = response.headers().get("content-type");
+        let is_of_route = content_type.is_some_and(|it| it.as_bytes().starts_with(b"application/"));
+        if status == StatusCode::BAD_REQUEST && !is_of_route {
+            return Err(self.delivery.client.refusal(response).1);
+        }
+
         // What one resource is refused for says nothing about the others, and a batch that is too
         // large may have only one large line.
         let may_be_in_part = status == StatusCode::PAYLOAD_TOO_LARGE
