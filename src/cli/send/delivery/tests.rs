@@ -30,6 +30,10 @@ fn send_with(faults: &[Fault], body_bytes: usize) -> (anyhow::Result<String>, Ve
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let command = command(&["--url", &format!("http://{}", listener.local_addr().unwrap())]);
     let keys = Arc::<Mutex<Vec<String>>>::default();
+
+    // A busy machine must not add a stall to a test of other faults.
+    let is_silent = faults.iter().any(|fault| !matches!(fault, Fault::Closes(_)));
+    let silence_min = if is_silent { SILENCE } else { SILENCE_MIN };
     let (faults, seen) = (faults.to_vec(), keys.clone());
     std::thread::spawn(move || {
         for (number, connection) in listener.incoming().enumerate() {
@@ -40,7 +44,7 @@ fn send_with(faults: &[Fault], body_bytes: usize) -> (anyhow::Result<String>, Ve
 
     let client = Client::of_resolved(&command.server).unwrap();
     let delivery = Delivery::new(&command, client, ProgressBar::hidden());
-    let delivery = Delivery { silence_min: SILENCE, ..delivery };
+    let delivery = Delivery { silence_min, ..delivery };
     let batch = Batch::of_lines(LineBody { lines: vec![b'x'; body_bytes], ..LineBody::default() });
     let response = delivery.send(&batch, &Vec::new(), "key".to_owned());
     let body = response.map(|mut response| response.body_mut().read_to_string().unwrap());
