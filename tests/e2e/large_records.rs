@@ -15,8 +15,9 @@ const RESPONSE_BYTES_MAX: usize = 5 << 20;
 fn line(n: u64) -> Value {
     let word = String::from_iter([n / 26, n % 26].map(|it| char::from(b'a' + it as u8)));
     let (level, bytes) = if n.is_multiple_of(3) { ("info", 10) } else { ("error", LARGE_BYTES) };
+    let message = format!("{word} failed{}", " again".repeat(n as usize));
     json!({"time": 1_767_323_045 + n, "service": format!("shop-{word}"), "request_id": ID, "n": n,
-        "level": level, "host": "web-1", "msg": format!("{word} failed"), "dump": "x".repeat(bytes)})
+        "level": level, "host": "web-1", "msg": message, "dump": "x".repeat(bytes)})
 }
 
 /// Runs a check on records in memory and in a shard, and then on records in shards.

@@ -1,5 +1,6 @@
 //! Tests that no statement can end the server, and that one tenant leaves room for another.
 
+use std::io::{BufRead as _, BufReader};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
@@ -97,7 +98,7 @@ fn a_query_that_asks_for_gigabytes_is_refused_with_the_name_of_the_limit() {
 
 #[test]
 #[ignore = "needs Linux"]
-fn steps_that_repeat_a_long_value_are_refused_before_they_copy_it() {
+fn steps_that_repeat_a_long_value_are_refused_or_paged_before_they_copy_it() {
     let server = Server::start_with(&["--memory-limit=512MiB"]);
     server.send_lines(&lines(10_000));
     let list = Vec::from_iter(0..20_000);
@@ -105,28 +106,30 @@ fn steps_that_repeat_a_long_value_are_refused_before_they_copy_it() {
     let idle = server.process().memory_bytes_most();
     let text = "x".repeat(20_000);
     let copies = |form: fn(usize) -> String| Vec::from_iter((0..30).map(form)).join(", ");
-    for (route, q) in [
-        ("search", format!("| set a = '{text}' | set {}", copies(|n| format!("a{n} = a")))),
-        ("aggregate", format!("| set a = '{text}' | fields {}", copies(|n| format!("a as a{n}")))),
-        ("aggregate", format!("| set a = upper('{text}') | count() by a, n")),
-        (
-            "aggregate",
-            format!("| set a = '{text}' | {} by n", copies(|n| format!("first(a) as a{n}"))),
-        ),
-        ("tail", "service:long | expand l".to_owned()),
-        ("aggregate", "service:long | expand l | fields body, l".to_owned()),
-        ("aggregate", "service:long | expand l | count() by l, body".to_owned()),
-        ("aggregate", "service:long | set m = l | expand l | expand m | count()".to_owned()),
-        ("aggregate", "service:long | count() by body every 1ms over 1s fill".to_owned()),
+    for q in [
+        format!("| set a = '{text}' | fields {}", copies(|n| format!("a as a{n}"))),
+        format!("| set a = upper('{text}') | count() by a, n"),
+        format!("| set a = '{text}' | {} by n", copies(|n| format!("first(a) as a{n}"))),
+        "service:long | expand l | fields body, l".to_owned(),
+        "service:long | expand l | count() by l, body".to_owned(),
+        "service:long | set m = l | expand l | expand m | count()".to_owned(),
+        "service:long | count() by body every 1ms over 1s fill".to_owned(),
     ] {
-        let mut parameters = vec![("q", q.as_str())];
-        parameters.extend((route == "search").then_some(("limit", "100000")));
-        parameters.extend((route == "tail").then_some(("backfill", "1000")));
-        let refusal = server.get(&format!("/api/v1/{route}"), &parameters).expect(422);
+        let refusal = server.get("/api/v1/aggregate", &[("q", &q)]).expect(422);
         assert!(refusal.to_string().contains("--memory-limit"), "{refusal}");
         let used = server.process().memory_bytes_most() - idle;
         assert!(used < 300 << 20, "{used} bytes for {}", q.replace(&text, "…"));
     }
+
+    // Records have pages, so these end early.
+    let q = format!("| set a = '{text}' | set {}", copies(|n| format!("a{n} = a")));
+    let page = server.get("/api/v1/search", &[("q", &q), ("limit", "100000")]).expect(200);
+    assert!(page["next_cursor"].is_string() && page["records"][0].is_object());
+    let tail = ureq::get(format!("{}/api/v1/tail?backfill=1000", server.url()));
+    let tail = tail.query("q", "service:long | expand l").call().unwrap();
+    let mut events = BufReader::new(tail.into_body().into_reader()).lines().map(Result::unwrap);
+    assert_eq!(events.find(|line| line.starts_with("event:")).unwrap(), "event: gap");
+    assert!(server.process().memory_bytes_most() - idle < 300 << 20);
 }
 
 #[test]

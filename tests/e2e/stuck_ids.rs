@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Server, stdout_of};
+use crate::harness::Server;
 
 const STUCK: &str = "7f3a9c1e5b2d";
 /// Under this limit a journey has 16,384 records, and one of a list 5,461.
@@ -91,7 +91,9 @@ fn a_journey_that_is_too_large_opens_and_says_what_it_lacks() {
     assert_eq!(journey["first_error"]["text"], "poll 19999");
 
     // The command reads all pages.
-    assert!(stdout_of(&server.cli(&["trace", STUCK])).contains("lacks 3616 records"));
+    let traced = server.cli(&["trace", STUCK]);
+    assert_eq!(traced.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&traced.stdout).contains("lacks 3616 records"));
     server.get(&format!("/api/v1/journey/{STUCK}/skeleton"), &[]).expect(200);
     server.get(&format!("/api/v1/journey/{STUCK}/export"), &[("format", "otlp")]).expect(422);
 }

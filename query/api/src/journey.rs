@@ -106,7 +106,7 @@ pub struct OmittedRecords {
     pub spans: usize,
     /// Number of logs.
     pub logs: usize,
-    /// Number of spans with status error, plus logs of severity error and above.
+    /// Number of failed spans, error logs and logs of failed responses.
     pub errors: usize,
     /// Time of the first of them.
     #[serde(with = "time")]
