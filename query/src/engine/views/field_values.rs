@@ -24,6 +24,7 @@ impl QueryEngine {
         answer: SearchAnswer,
         names: Vec<String>,
     ) -> Result<(SearchAnswer, Vec<Attributes>), QueryError> {
+        check_count(&names)?;
         let answer = Arc::new(answer);
         let page = answer.clone();
         let fields =
@@ -39,6 +40,7 @@ impl QueryEngine {
         answer: JourneysAnswer,
         names: Vec<String>,
     ) -> Result<(JourneysAnswer, Vec<Attributes>), QueryError> {
+        check_count(&names)?;
         self.run("fields", tenant, move |context| {
             // A bad name is refused also where no journey matches.
             context.fields_of(&[], &names)?;
@@ -105,6 +107,15 @@ fn add_warnings(answer: &mut JourneysAnswer, mut notes: Vec<String>) {
     answer.notes.extend(notes);
 }
 
+/// Refuses too many names of a client.
+fn check_count(names: &[String]) -> Result<(), QueryError> {
+    if names.len() > COLUMNS_MAX {
+        let message = format!("fields has {} names: use at most {COLUMNS_MAX}", names.len());
+        return Err(QueryError::Parameter(message));
+    }
+    Ok(())
+}
+
 impl QueryContext {
     /// The values of each record, without the names that it lacks.
     pub(super) fn fields_of(
@@ -112,10 +123,6 @@ impl QueryContext {
         records: &[Record],
         names: &[impl AsRef<str>],
     ) -> Result<Vec<Attributes>, QueryError> {
-        if names.len() > COLUMNS_MAX {
-            let message = format!("fields has {} names: use at most {COLUMNS_MAX}", names.len());
-            return Err(QueryError::Parameter(message));
-        }
         let column = |index: usize| format!("__column_{index}");
         let steps = names.iter().enumerate().map(|(index, name)| {
             format!("| set {} = {} ", column(index), quoted_text(name.as_ref().trim_matches('"')))
