@@ -263,7 +263,11 @@ fn request_node(
         // A span that states no outcome has that of its access line.
         let is_request = is_failed && node.kind == SpanKind::SERVER;
         let of_line = || of_logs.find(|it| is_request && it.kind == FailureKind::Status);
-        own.failure.or_else(of_line).map(|it| thrown.first().map_or(it, |log| with_texts(it, log)))
+        let is_call = matches!(node.kind, SpanKind::CLIENT | SpanKind::PRODUCER);
+        match (own.failure.or_else(of_line), thrown.first()) {
+            (Some(own), Some(log)) if is_call && !own.is_rejection() => Some(with_texts(own, log)),
+            (failure, _) => failure,
+        }
     } else {
         of_logs.next()
     };

@@ -184,7 +184,7 @@ fn beginning_of(band: i32) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use needle_storage::model::{SpanRow, SpansBuilder};
+    use needle_storage::model::{Signal, SpanRow, SpansBuilder};
 
     use super::*;
 

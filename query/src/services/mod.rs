@@ -211,15 +211,9 @@ impl PartialResult for ServiceStats {
             let code = names.and_then(|names| names.code(row));
             let number = code.map_or(&mut unnamed, |code| &mut known[code]);
             *number = number.or_else(|| self.number(view.service(row)));
+            let failed = failures.is_failure(row);
             match *number {
-                Some(number) => {
-                    self.services[number].add(
-                        view,
-                        row,
-                        failures.is_failure(row),
-                        &mut self.budget,
-                    );
-                }
+                Some(number) => self.services[number].add(view, row, failed, &mut self.budget),
                 None => self.overflow += 1,
             }
         }

@@ -436,8 +436,8 @@ pub const SAME_ATTRIBUTE: [&[&str]; 35] = [
 /// The number of the parts of an error.
 pub const ERROR_PARTS: usize = 8;
 
-/// Lists the fields for each part of an error: type, stack trace, message, reason, operation, label,
-/// status code and outcome. The first with a value counts.
+/// Lists the fields for each part of an error: type, stack trace, message, reason, operation,
+/// label, status code and outcome. The first with a value counts.
 pub fn error_fields() -> [Vec<&'static str>; ERROR_PARTS] {
     [
         EXCEPTION_TYPE.keys().collect(),

@@ -156,7 +156,7 @@ impl RoundSurvey {
         self.add_ids(record, bytes);
         let (is_span, is_error) = match record {
             RecordRef::Span(span) => (true, span.status == StatusCode::ERROR),
-            RecordRef::Log(log) => (false, log.severity.is_error()),
+            RecordRef::Log(log) => (false, log.severity.is_error() || log.has_failed_response),
         };
         let order = (record.time(), record.record_id());
         let record = SurveyedRecord { order, end: record.end(), bytes, is_span, is_error };

@@ -74,7 +74,9 @@ pub(crate) fn explain_failure(node: &mut Node, is_step: bool) {
         Some(Failure { source: FailureSource::Status, message: message.or(response.map(describe)) })
     } else if node.status == StatusCode::ERROR {
         let error = logs.iter().rev().find(|log| log.severity.is_error());
-        let logged = error.and_then(|log| log.message()).map(String::from);
+        // Without a body, the exception says more: it also has a type.
+        let has_body = |log: &&&Log| log.body.as_ref().is_some_and(|it| it.as_str() != Some(""));
+        let logged = error.filter(has_body).and_then(|log| log.message()).map(String::from);
         let message = logged.filter(|text| !text.is_empty()).or_else(of_exception);
         let response = || logs.iter().rev().find_map(|log| log.failed_response()).map(describe);
         Some(Failure { source: FailureSource::Log, message: message.or_else(response) })
