@@ -31,7 +31,7 @@ fn all_commands_count_the_failed_requests_of_the_ticket_shop() {
         let is_failed_at_entry = |line: &Value| {
             line["service"] == "nginx"
                 && line["status"].as_u64() >= Some(500)
-                && seconds.contains(&line["time"].as_str().unwrap().parse().unwrap())
+                && seconds.contains(&line["time"].as_str().unwrap().parse::<f64>().unwrap())
         };
         let at_entry = json_lines(&logs).into_iter().filter(is_failed_at_entry).count();
 
@@ -85,7 +85,7 @@ fn assert_cause(
     assert_eq!(why["causes"][0]["failed_requests"], failed, "{service}: {why}");
 
     let query = format!("service:\"{service}\" is:failed");
-    let listed = server.get("/api/v1/journeys", &[range, &[("q", &query)]].concat()).expect(200);
+    let listed = server.get("/api/v1/journeys", &[range, &[("q", &*query)]].concat()).expect(200);
     let id = listed["journeys"][0]["id"].as_str().unwrap();
     let journey = server.journey(id);
     let is_marked = |node: &Value| node["service"] == service && node["status"] == "error";
@@ -101,7 +101,7 @@ fn failed_requests(server: &Server, service: &str, range: &Parameters<'_>) -> us
     let own = format!("service:\"{service}\"");
     let failed = format!("{own} is:failed");
     let ask = |path, query: &str| server.get(path, &[range, &[("q", query)]].concat()).expect(200);
-    let count = server.search_with(&[range, &[("q", &failed)]].concat()).len();
+    let count = server.search_with(&[range, &[("q", &*failed)]].concat()).len();
     let counts = json!([
         ask("/api/v1/services", &own)["services"][0]["failed_requests"],
         ask("/api/v1/errors", &failed)["total_requests"],

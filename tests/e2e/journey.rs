@@ -257,10 +257,12 @@ fn the_request_id_in_the_status_message_of_a_client_joins_it() {
 }
 
 #[test]
-fn an_error_that_was_only_logged_marks_its_span() {
+fn an_error_that_was_only_logged_marks_its_step_and_not_its_request() {
     let server = Server::start();
     let (trace, time) = (otlp::unique(16), otlp::now() - 60_000 * MS);
-    let span = otlp::span(&trace, "reserve", time, time + 90 * MS);
+    let request = otlp::span(&trace, "POST /reserve", time, time + 90 * MS);
+    let mut span = otlp::child_of(&request, "reserve", time + MS, time + 89 * MS);
+    span.kind = 1;
     let mut exception = otlp::log_in(&span, "", time + 50 * MS);
     exception.severity_number = 17;
     exception.event_name = "exception".to_owned();
@@ -269,9 +271,11 @@ fn an_error_that_was_only_logged_marks_its_span() {
         text_attribute("exception.message", "apples"),
     ];
     let loose = otlp::log_of_trace(&trace, "checking", time + 20 * MS);
-    send(&server, "/v1/traces", &otlp::traces(vec![otlp::spans_of("stock", vec![span])]));
+    send(&server, "/v1/traces", &otlp::traces(vec![otlp::spans_of("stock", vec![request, span])]));
     send(&server, "/v1/logs", &otlp::logs(vec![otlp::logs_of("stock", vec![exception, loose])]));
-    let node = server.journey(&hex(&trace))["nodes"][0].clone();
+    let nodes = &server.journey(&hex(&trace))["nodes"];
+    assert_eq!(nodes[0]["status"], "unset", "{nodes}");
+    let node = &nodes[1];
     assert_eq!(
         (&node["status"], &node["span"]["status"]),
         (&json!("error"), &json!("unset")),

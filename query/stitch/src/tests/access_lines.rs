@@ -110,13 +110,14 @@ fn failures_of_line(
 }
 
 #[test]
-fn only_the_status_and_the_level_decide_whether_a_line_has_failed() {
+fn only_the_status_decides_whether_a_line_has_failed() {
     // A line becomes a node of its own only with a duration, and only with inference.
     let forms = [("duration_ms", true), ("duration_ms", false), ("bytes", true), ("bytes", false)];
+    // The level counts for the errors of the service too.
     let cases = [
         ("200", Severity::UNSPECIFIED, 0),
         ("404", Severity::INFO, 0),
-        ("404", Severity::ERROR, 1),
+        ("404", Severity::ERROR, 0),
         ("503", Severity::UNSPECIFIED, 1),
         ("503", Severity::INFO, 1),
         ("503", Severity::ERROR, 1),
@@ -129,7 +130,8 @@ fn only_the_status_and_the_level_decide_whether_a_line_has_failed() {
                 let attributes = [(status_key, status), (other_key, "20")];
                 let options = StitchOptions { inferred, ..options() };
                 let found = failures_of_line(&attributes, severity, options);
-                assert_eq!(found, (expected, expected), "{attributes:?} {severity:?} {inferred}");
+                let errors = expected.max(usize::from(severity.is_error()));
+                assert_eq!(found, (expected, errors), "{attributes:?} {severity:?} {inferred}");
             }
         }
     }
