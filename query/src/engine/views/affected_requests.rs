@@ -7,7 +7,7 @@ use std::sync::Arc;
 use needle_sql::steps::Seeds;
 use needle_storage::ReadError;
 use needle_storage::model::{CanonicalId, IdHash, RecordId, Signal, UnixNanos};
-use needle_storage::predicate::Predicate;
+use needle_storage::predicate::{Comparison, Field, Predicate};
 
 use super::error_tally::JourneyError;
 use crate::engine::context::QueryContext;
@@ -20,8 +20,8 @@ use crate::services::requests::{of_services, served_by_spans, served_spans};
 
 /// So many journeys are looked up at once. More are first narrowed.
 const LOOKUPS_FEW: usize = 128;
-/// The narrowing finds the jobs that began at most so long before the time range.
-const JOB_NS_MAX: i64 = 3_600_000_000_000;
+/// A job that began so long before the time range is found by its duration.
+const LONG_JOB_NS: i64 = 3_600_000_000_000;
 
 type Hashes = HashSet<u64, ahash::RandomState>;
 type TimeRange = (Option<UnixNanos>, Option<UnixNanos>);
@@ -79,7 +79,6 @@ impl AffectedRequests {
         let reader = Reader::new(&context.snapshot, &cancelled, range);
         let mut filter = KindFilter::new(None, reader, served_by_spans);
         if candidates.len() > LOOKUPS_FEW {
-            narrow_requests(context, &mut candidates, range)?;
             found.join(context, &mut candidates, &mut filter, range)?;
         }
         if candidates.len() > LOOKUPS_FEW {
@@ -170,32 +169,6 @@ impl AffectedRequests {
     }
 }
 
-/// The services in which all errors of some trace, or of some request id, are.
-fn local_services(candidates: &[Candidate<'_>], has_trace: bool) -> BTreeSet<String> {
-    let own = candidates.iter().filter(|it| it.is_local && it.error.has_trace == has_trace);
-    let names = BTreeSet::from_iter(own.map(|it| it.service));
-    names.into_iter().map(str::to_owned).collect()
-}
-
-/// Keeps the request ids whose journey has to be known. One may belong to the trace of another
-/// error, and may be a background journey in a service whose requests are spans.
-fn narrow_requests(
-    context: &QueryContext,
-    candidates: &mut Vec<Candidate<'_>>,
-    (start, end): TimeRange,
-) -> Result<(), ReadError> {
-    if candidates.iter().any(|it| it.error.has_trace) {
-        return Ok(());
-    }
-    let cancelled = context.cancelled();
-    let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
-    let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
-    let with_spans = served_by_spans(&reader, &local_services(candidates, false))?;
-    candidates.retain(|it| it.is_local && with_spans.contains(it.service));
-    context.report.add_failures(reader.coverage().failures);
-    Ok(())
-}
-
 /// Keeps the traces that may be background journeys: their root serves no request.
 fn narrow_traces(
     context: &QueryContext,
@@ -203,7 +176,9 @@ fn narrow_traces(
     (start, end): TimeRange,
 ) -> Result<(), ReadError> {
     let mut roots = Hashes::default();
-    let services = local_services(candidates, true);
+    let local = candidates.iter().filter(|it| it.is_local && it.error.has_trace);
+    let services = BTreeSet::from_iter(local.map(|it| it.service));
+    let services = services.into_iter().map(str::to_owned).collect::<BTreeSet<_>>();
     if !services.is_empty() {
         let is_unserved_root = Predicate::And(vec![
             Predicate::Signal(Signal::Spans),
@@ -213,13 +188,20 @@ fn narrow_traces(
         ]);
         let wanted: Hashes = candidates.iter().map(|it| it.error.hash).collect();
         let cancelled = context.cancelled();
-        let earlier = start.map(|start| start.saturating_add_signed(-JOB_NS_MAX));
-        let reader = Reader::new(&context.snapshot, &cancelled, (earlier, end));
-        reader.scan(&is_unserved_root, &COLUMNS, None, &mut |view, rows| {
-            let hashes = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);
-            roots.extend(hashes.filter(|hash| wanted.contains(hash)));
-        })?;
-        context.report.add_failures(reader.coverage().failures);
+        let earlier = start.map(|start| start.saturating_add_signed(-LONG_JOB_NS));
+        let length = format!("{LONG_JOB_NS}ns");
+        let is_long = Predicate::compare(Field::Duration, Comparison::GreaterOrEqual, &length);
+        let is_long_root = Predicate::And(vec![is_long, is_unserved_root.clone()]);
+        let long_jobs = earlier.map(|_| (is_long_root, (None, earlier)));
+        for (predicate, range) in long_jobs.into_iter().chain([(is_unserved_root, (earlier, end))])
+        {
+            let reader = Reader::new(&context.snapshot, &cancelled, range);
+            reader.scan(&predicate, &COLUMNS, None, &mut |view, rows| {
+                let own = rows.iter().filter_map(|row| Occurrence::of(view, *row as usize).request);
+                roots.extend(own.filter(|hash| wanted.contains(hash)));
+            })?;
+            context.report.add_failures(reader.coverage().failures);
+        }
     }
     candidates.retain(|it| !it.error.has_trace || it.is_local && roots.contains(&it.error.hash));
     Ok(())
@@ -233,6 +215,30 @@ mod tests {
     use crate::response::Scope;
     use crate::stitch::test_records::Shop;
     use crate::tests::test_store::TestStore;
+
+    #[test]
+    fn many_errors_count_neither_long_jobs_nor_a_second_id_of_a_request() {
+        const HOUR_MS: i64 = 3_600_000;
+        let (mut jobs, mut lines) = (Shop::default(), Shop::default());
+        for trace in 1..=130 {
+            jobs.span("cron", SpanKind::INTERNAL, 1, 0, 0, 4 * HOUR_MS).of_trace(trace);
+            jobs.log("cron", 3 * HOUR_MS, "broke").of_trace(trace).severity(Severity::ERROR);
+            let [outer, inner] = ["edge", "app"].map(|it| format!("{it}-7f3a9c1e-{trace}"));
+            lines.log("edge", 1, "refused").request(&outer).severity(Severity::ERROR);
+            lines.log("app", 2, "called").request(&inner).request(&outer);
+            lines.log("app", 3, "broke").request(&inner).severity(Severity::ERROR);
+        }
+        for (shop, first, requests) in [(jobs, 1, 0), (lines, 0, 130)] {
+            let store = TestStore::joining(true);
+            store.append_records(&shop.records, 0);
+            let scope =
+                Scope { start: Some(shop.records[first].common().time), ..Scope::default() };
+            let (engine, tenant) = (store.engine(), Tenant::default());
+            let errors = store.runtime.block_on(engine.errors(&tenant, scope, None, None)).unwrap();
+            assert!(!errors.groups.is_empty());
+            assert_eq!(errors.total_requests, requests);
+        }
+    }
 
     /// With 60 of each kind, the scan of root spans runs.
     #[test]
