@@ -66,12 +66,14 @@ fn otlp_can_be_sent_to_another_server() {
     let (trace, time) = (otlp::unique(16), otlp::now());
     let mut span = otlp::span(&trace, "GET /", time, time + 5 * MS);
     span.status = otlp::failed("no");
-    span.attributes = vec![otlp::text_attribute("http.route", "/")];
+    let bytes = serde_json::from_value(json!({"key": "raw", "value": {"bytesValue": "AAE="}}));
+    span.attributes = vec![otlp::text_attribute("http.route", "/"), bytes.unwrap()];
     let request = otlp::traces(vec![otlp::spans_of("web", vec![span])]);
     server
         .post("/v1/traces", "application/json", serde_json::to_vec(&request).unwrap())
         .expect(200);
     let exported = stdout_of(&export(&server, &["-o", "otlp"]));
+    assert!(exported.contains(r#"{"bytesValue":"AAE="}"#), "{exported}");
     let other = Server::start();
     let mut send = other.command(&["send", "-"]);
     let mut child = send

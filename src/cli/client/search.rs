@@ -96,6 +96,12 @@ impl Pages<'_> {
         self
     }
 
+    /// Asks for each record as an OTLP request.
+    pub(crate) fn in_otlp(mut self) -> Self {
+        self.parameters.push(("otlp", true.to_string()));
+        self
+    }
+
     /// Whether there are more records than those read so far.
     pub(crate) fn has_more(&self) -> bool {
         self.page.len() > 0 || self.cursor.is_some()

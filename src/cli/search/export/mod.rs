@@ -112,6 +112,9 @@ pub(crate) fn run(command: &ExportCommand) -> anyhow::Result<ExitStatus> {
     let client = Client::new(&command.server)?;
     let search = Search { query, range, newest_first: false };
     let mut pages = client.search(&search, (!search.is_sorted()).then_some(FIRST_PAGE_RECORDS));
+    if command.output == ExportFormat::Otlp {
+        pages = pages.in_otlp();
+    }
     pages.cursor.clone_from(&command.cursor);
     // The timeout of the server limits one page, and `--timeout` the whole export.
     pages.resumes = !client.has_deadline();
@@ -279,7 +282,8 @@ impl RecordWriter {
                 return file.as_mut().map_or(Ok(Vec::new()), |file| file.page(records));
             }
             RecordWriter::Otlp => {
-                for request in needle_api::otlp::requests(records)? {
+                let requests = records.iter().map(|raw| serde_json::from_str(raw.get()));
+                for request in needle_api::otlp::joined(requests.collect::<Result<_, _>>()?) {
                     add(&request.to_string());
                 }
             }

@@ -78,7 +78,7 @@ pub(crate) async fn journeys(
         }
     };
     let mut request =
-        SearchParameters { q, limit, cursor, order, fields, rows: None, suggest: None }
+        SearchParameters { q, limit, cursor, order, fields, rows: None, otlp: None, suggest: None }
             .request(scope, call.web.settings())?;
     request.only = match non_empty(only).as_deref() {
         None => None,

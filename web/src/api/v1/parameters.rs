@@ -123,6 +123,10 @@ pub(crate) struct SearchParameters {
     /// Whether each record and each span event gets its `row`; `false` by default.
     #[param(value_type = Option<bool>)]
     pub(super) rows: Option<String>,
+    /// Whether each record is an OTLP request in JSON, which keeps the type of each value; `false`
+    /// by default.
+    #[param(value_type = Option<bool>)]
+    pub(super) otlp: Option<String>,
     /// How long an empty search tries other queries, to suggest one in `notes`: with `quick` five
     /// times as long as the search took, with `true` up to a second. Without it, they are tried
     /// only among up to 10,000 records. `GET /api/v1/suggestions` does not delay the answer.

@@ -2,9 +2,9 @@
 
 use axum::response::Response;
 use needle_api::record::{Attributes, Record};
-use needle_api::{Completeness, CountAnswer, Remark};
+use needle_api::{Completeness, CountAnswer, Remark, otlp};
 use needle_query::{self as query, RowMaker};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use utoipa::ToSchema;
 
 use super::call::InRange;
@@ -18,7 +18,8 @@ use crate::error::ApiError;
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 pub(crate) struct SearchAnswer {
     /// The records, in the requested order.
-    records: Vec<Record>,
+    #[schema(value_type = Vec<Record>)]
+    records: PageRecords,
     /// `cursor` for the next page, or null on the last one. After a timeout, the next page has the
     /// time that is not covered.
     #[schema(required)]
@@ -31,6 +32,23 @@ pub(crate) struct SearchAnswer {
     remarks: Vec<Remark>,
     /// Which data was searched.
     completeness: Completeness,
+}
+
+/// The records of a page, in the form of the API or of OTLP.
+#[derive(Clone, Debug, PartialEq)]
+struct PageRecords {
+    all: Vec<Record>,
+    is_otlp: bool,
+}
+
+impl Serialize for PageRecords {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.is_otlp {
+            serializer.collect_seq(self.all.iter().map(otlp::request))
+        } else {
+            self.all.serialize(serializer)
+        }
+    }
 }
 
 /// Searches for records, page by page.
@@ -47,6 +65,7 @@ pub(crate) async fn search(
     let scope = call.scope("search", parameters.q.as_deref()).await?;
     let names = names(parameters.fields.as_deref());
     let has_rows = boolean("rows", parameters.rows.clone(), false)?;
+    let is_otlp = boolean("otlp", parameters.otlp.clone(), false)?;
     let marked = has_rows.then(|| scope.query.clone());
     let request = parameters.request(scope, call.web.settings())?;
     // A page that times out has a cursor, so a client that pages misses nothing.
@@ -61,7 +80,8 @@ pub(crate) async fn search(
     Ok(response::json(move || {
         let rows = marked.as_ref().map(RowMaker::of);
         let mut answer = SearchAnswer::of(answer, rows.as_ref());
-        for (record, fields) in answer.records.iter_mut().zip(fields) {
+        answer.records.is_otlp = is_otlp;
+        for (record, fields) in answer.records.all.iter_mut().zip(fields) {
             record.fields = Some(Attributes(fields.into()));
         }
         answer
@@ -95,6 +115,7 @@ impl SearchAnswer {
         };
         let mut records = Vec::from_iter(records.into_iter().map(convert));
         query::put_usual_pairs_last(&mut records);
+        let records = PageRecords { all: records, is_otlp: false };
         SearchAnswer { records, next_cursor, notes, remarks, completeness }
     }
 }

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures::stream;
 use needle_api::record::Record;
-use needle_api::{CompletenessState, Node};
+use needle_api::{CompletenessState, Node, otlp};
 use needle_query::model::{self, Span, Tenant};
 use needle_query::{Journey, JourneyRequest, QueryError};
 use serde::Deserialize;
@@ -225,19 +225,16 @@ fn otlp_lines(journey: Journey) -> String {
     }
     // Of records with equal times, the one that arrived first comes first in a tree.
     records.sort_by_key(|record| record.common().record_id);
-    let json = |record| serde_json::value::to_raw_value(&Record::from(record));
-    let records = Vec::from_iter(records.into_iter().map(|it| json(it).expect("a record is JSON")));
     let (mut count, mut bytes) = (0, 0);
     let requests = records.chunk_by(|last, _| {
-        (count, bytes) = (count + 1, bytes + last.get().len());
+        (count, bytes) = (count + 1, bytes + last.size_bytes());
         let has_room = count < REQUEST_RECORDS && bytes < REQUEST_BYTES;
         if !has_room {
             (count, bytes) = (0, 0);
         }
         has_room
     });
-    let requests = requests.flat_map(|records| {
-        needle_api::otlp::requests(records).expect("the API writes records that it can read")
-    });
+    let request = |record: &model::Record| otlp::request(&Record::from(record.clone()));
+    let requests = requests.flat_map(|records| otlp::joined(records.iter().map(request).collect()));
     requests.map(|request| request.to_string() + "\n").collect()
 }
