@@ -190,7 +190,7 @@ mod tests {
         let span = Span { common: common("web"), duration_ns: 5, kind, status, ..Span::default() };
         let records = [
             model::Record::Log(log(model::Value::String("late".to_owned()))),
-            model::Record::Span(span),
+            model::Record::Span(Box::new(span)),
             model::Record::Log(log(model::Value::Array(values))),
         ];
 
