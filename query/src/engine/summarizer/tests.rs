@@ -123,6 +123,8 @@ impl Pages<'_> {
 
     fn services(&self, approximate: bool) -> crate::response::ServicesAnswer {
         let (start, end) = self.range;
+        // A range with only a start ends now, so each call would have other rates.
+        let end = end.or(start.and(Some(UnixNanos(START + 86_400 * SECOND))));
         let request = ServicesRequest { query: self.query(), start, end, approximate };
         let (engine, tenant) = (self.store.engine(), Tenant::default());
         self.store.runtime.block_on(engine.services(&tenant, request)).unwrap()

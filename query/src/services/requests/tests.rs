@@ -119,6 +119,8 @@ fn row(store: &TestStore, query: &str, (start, end): Range) -> Result<Vec<f64>, 
 
 /// The requests of each service. They must be the same after a flush, and in a pipe.
 fn requests(store: &TestStore, query: &str, range: Range) -> Vec<ServiceSummary> {
+    // A range with only a start ends now, so each call would have other rates.
+    let range = (range.0, range.1.or(range.0.and(Some(at(1_000_000)))));
     store.run_in_every_state(|_| {
         let all = services(store, query, range).services;
         for service in &all {
