@@ -25,6 +25,8 @@ const RECORDS_MAX: usize = 20;
 /// The journey waits so long for all values. They are scanned if a shard is older than their index,
 /// or if an id has only short parts.
 const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Records in memory and so many in shards are always searched, also on a busy machine.
+const SEARCHED_ROWS_MIN: u64 = 100_000;
 
 /// Returns none if no other record mentions the journey.
 pub(crate) fn find(
@@ -53,16 +55,19 @@ pub(crate) fn find(
 
     let carried = own.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
     let is_outside = Predicate::Not(Box::new(Predicate::Or(carried.collect())));
+    let start = Some(journey.start.saturating_add_signed(-MARGIN_NS));
+    let end = Some(journey.end.saturating_add_signed(MARGIN_NS));
     let search = |query: Query| Search {
         predicate: Predicate::And(vec![query.filter, is_outside.clone()]),
-        start: Some(journey.start.saturating_add_signed(-MARGIN_NS)),
-        end: Some(journey.end.saturating_add_signed(MARGIN_NS)),
+        start,
+        end,
         ascending: true,
         after: None,
         limit: RECORDS_MAX,
     };
+    let is_large = snapshot.around(start, end).shard_rows() > SEARCHED_ROWS_MIN;
     let began = Instant::now();
-    let is_late = || cancelled() || began.elapsed() > WAIT_MAX;
+    let is_late = || cancelled() || is_large && began.elapsed() > WAIT_MAX;
     let (found, partial) = match snapshot.search(&search(of_values), &is_late) {
         Err(ReadError::Cancelled) => (snapshot.search(&search(of_texts), cancelled)?, true),
         found => (found?, false),
