@@ -84,6 +84,7 @@ fn server(folder: &Path) -> Server {
         line("error", "card declined", "req-7f3a9c1e"),
         line("error", "conn refused", "7F3A9C1E-12ab-4cde-8f00-00aa00bb00cc"),
         line("warn", "items[0].price is missing", "req-7f3a9c1e"),
+        line("info", "receipt sent to lee@example.com", "req-7f3a9c1e"),
         line("warn", "slow: took 900 ms", "5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22"),
     ]);
     send_incident(&server);

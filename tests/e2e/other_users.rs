@@ -85,7 +85,7 @@ fn only_root_and_the_user_of_the_server_destroy_data() {
         // The browser beside the systemd service belongs to another user.
         assert_ne!(status(OTHER, "PUT", &format!("{url}/api/v1/boards/a")), "403");
 
-        let otlp = server.otlp_http();
+        let otlp = server.process().address("otlp-http");
         let report = cli(OTHER, &["doctor", "--otlp-http", &otlp]).stdout;
         assert!(String::from_utf8_lossy(&report).contains("could not delete a test record"));
         assert_eq!(stdout_of(&cli(OTHER, &["grep", "-c"])), "2\n");

@@ -359,7 +359,7 @@ fn a_filter_that_may_hide_nothing_by_mistake_is_refused() {
         ("-(team!=a)", "unknown field"),
         ("-has:secret", "unknown field"),
         ("-resource.k8s.namspace.name:vault", "did you mean"),
-        ("not namespace:vault", "in capitals"),
+        ("login or logout", "in capitals"),
         ("-level:debg", "not a level"),
     ] {
         let (is_created, said) = create(filter);
