@@ -21,6 +21,7 @@ mod metrics;
 mod ownership;
 mod read;
 mod repair;
+mod reserve_loan;
 mod retention;
 mod scan_threads;
 mod settings;

@@ -24,6 +24,7 @@ use object_store::{
 use parking_lot::Mutex;
 
 use crate::disk::{Disk, DiskFile, is_bad_medium, is_out_of_space, is_own_folder, with_suffix};
+use crate::reserve_loan::ReserveLoan;
 
 /// The suffix of unfinished files; recovery deletes them.
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
@@ -34,6 +35,7 @@ pub(crate) struct DurableLocalStore {
     disk: Arc<dyn Disk>,
     root: PathBuf,
     open: Arc<OpenFiles>,
+    loan: Arc<ReserveLoan>,
 }
 
 /// Open files, the least recently used closed first. A lookup reads some ranges of each column, and
@@ -65,7 +67,13 @@ impl DurableLocalStore {
             disk,
             root,
             open: Arc::new(OpenFiles(Mutex::new(LruCache::new(OPEN_FILES_MAX)))),
+            loan: Arc::default(),
         }
+    }
+
+    /// Lets its writes take space from a reserve.
+    pub(crate) fn with_loan(self, loan: Arc<ReserveLoan>) -> DurableLocalStore {
+        DurableLocalStore { loan, ..self }
     }
 
     fn file(&self, location: &Path) -> PathBuf {
@@ -92,6 +100,7 @@ impl DurableLocalStore {
             path,
             disk: self.disk.clone(),
             open: self.open.clone(),
+            loan: self.loan.clone(),
         })
     }
 
@@ -161,10 +170,12 @@ struct UnfinishedFile {
     path: PathBuf,
     disk: Arc<dyn Disk>,
     open: Arc<OpenFiles>,
+    loan: Arc<ReserveLoan>,
 }
 
 impl UnfinishedFile {
     fn append(&mut self, payload: &PutPayload) -> io::Result<()> {
+        self.loan.draw(payload.content_length() as u64);
         for chunk in payload {
             self.file.write_at(chunk, self.bytes)?;
             self.bytes += chunk.len() as u64;

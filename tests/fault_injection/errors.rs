@@ -366,6 +366,25 @@ fn deletions_free_a_disk_that_another_program_has_filled() {
 
 #[test]
 #[ignore = "needs tmpfs"]
+fn a_crash_during_a_purge_of_a_full_disk_loses_neither_records_nor_the_reserve() {
+    let mut full = FullDisk::with_one_shard();
+    full.call("DELETE", "records?q=service:none");
+    full.fill();
+    full.call("DELETE", "records?q=service:old");
+
+    // The reserve shrinks when the purge has failed for lack of space, and begins again.
+    let reserve = full.disk.data().join("_needle/reserve");
+    let length = || reserve.metadata().unwrap().len();
+    let whole = length();
+    poll("the purge", || (length() != whole).then_some(()));
+    full.restart("");
+
+    full.call("POST", "admin/flush?merge=true");
+    assert_eq!(["old", "new"].map(|it| full.count(it)), [0, 4_000]);
+}
+
+#[test]
+#[ignore = "needs tmpfs"]
 fn a_deletion_makes_room_after_senders_have_filled_the_log() {
     let mut full = FullDisk::with_one_shard();
     full.fill();

@@ -64,9 +64,9 @@ pub(crate) struct StoreInner {
     /// Locked while shards are rewritten or removed: one step at a time.
     pub(crate) maintenance: Mutex<MaintenanceState>,
     pub(crate) retention: RetentionGuard,
-    /// A preallocated file that is deleted when the disk is full.
+    /// A preallocated file whose space is lent when the disk is full.
     pub(crate) disk_reserve: Mutex<DiskReserve>,
-    /// Locked while that file is deleted, so that new records do not take its space.
+    /// Locked while it is lent, so that new records do not take its space.
     pub(crate) reserve_lent: Mutex<()>,
     /// Locked during a deletion: one at a time.
     pub(crate) deleting: Mutex<()>,

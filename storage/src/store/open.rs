@@ -200,11 +200,11 @@ pub(crate) fn recover(
     let own = settings.data.join(SYSTEM_DIR);
     let lock = create_and_lock(settings, disk.as_ref())?;
     sync_leftovers(settings, disk.as_ref(), &own)?;
-    let objects: Arc<dyn ObjectStore> =
-        Arc::new(DurableLocalStore::new(disk.clone(), settings.data.clone()));
+    let mut reserve = DiskReserve::open(disk.clone(), &own, settings.disk_reserve_bytes);
+    let objects = DurableLocalStore::new(disk.clone(), settings.data.clone());
+    let objects: Arc<dyn ObjectStore> = Arc::new(objects.with_loan(reserve.loan()));
     refuse_unfinished_copy(&objects, &settings.data.display())?;
     refuse_lost_catalog(disk.as_ref(), objects.as_ref(), &own.join(CATALOG_FILE))?;
-    let mut reserve = DiskReserve::open(disk.clone(), &own, settings.disk_reserve_bytes);
     reserve.make_room_to_open();
     end_backup(disk.as_ref(), &own)?;
     let catalog = Arc::new(SqliteCatalog::open(&catalog_path(settings))?);

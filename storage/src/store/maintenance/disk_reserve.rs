@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use crate::disk::{Disk, file_system_of, is_out_of_space};
 use crate::layout::RESERVE_FILE;
+use crate::reserve_loan::ReserveLoan;
 use crate::store::{Store, StoreInner};
 
 /// The file that tests whether the disk has room.
@@ -31,6 +32,7 @@ pub(crate) struct DiskReserve {
     held_bytes: u64,
     /// What the reserve takes back from a disk that has less room than it wants.
     granted_bytes: u64,
+    loan: Arc<ReserveLoan>,
 }
 
 impl Store {
@@ -60,8 +62,15 @@ impl StoreInner {
         let _senders_wait = self.reserve_lent.lock();
         tracing::debug!("the disk is full: retrying with the reserve");
         self.mode.end_log_file();
-        reserve.release();
-        let result = work();
+        reserve.open_loan();
+        let mut result = work();
+        let has_written_objects = reserve.close_loan();
+
+        // A long list of records or a large document needs more than the room for the catalog.
+        if result.is_err() && !has_written_objects {
+            reserve.release();
+            result = work();
+        }
         reserve.hold(self.largest_shard_bytes());
         result
     }
@@ -82,10 +91,36 @@ impl StoreInner {
 impl DiskReserve {
     /// The reserve in a folder, as the last process has left it.
     pub(crate) fn open(disk: Arc<dyn Disk>, folder: &Path, base_bytes: u64) -> DiskReserve {
-        let length = disk.open_read(&folder.join(RESERVE_FILE)).and_then(|file| file.len());
-        let held_bytes = length.unwrap_or(0);
-        let granted_bytes = held_bytes.max(base_bytes);
-        DiskReserve { disk, folder: folder.to_owned(), base_bytes, held_bytes, granted_bytes }
+        let held_bytes = file_bytes(disk.as_ref(), folder);
+        DiskReserve {
+            disk,
+            folder: folder.to_owned(),
+            base_bytes,
+            held_bytes,
+            granted_bytes: held_bytes.max(base_bytes),
+            loan: Arc::default(),
+        }
+    }
+
+    /// The loan for the object store of the same disk.
+    pub(crate) fn loan(&self) -> Arc<ReserveLoan> {
+        self.loan.clone()
+    }
+
+    /// Frees half of the room for the catalog now, and the other half with each object.
+    fn open_loan(&mut self) {
+        let half = self.base_bytes / 2;
+        if self.held_bytes > 0 {
+            self.resize(self.held_bytes.saturating_sub(half));
+        }
+        self.loan.open(self.disk.clone(), self.folder.join(RESERVE_FILE), half);
+    }
+
+    /// Returns whether an object has drawn on the loan.
+    fn close_loan(&mut self) -> bool {
+        let was_drawn = self.loan.close();
+        self.held_bytes = file_bytes(self.disk.as_ref(), &self.folder);
+        was_drawn
     }
 
     /// Lends the room for the catalog to a store that opens on a full disk.
@@ -157,4 +192,9 @@ impl DiskReserve {
             self.held_bytes = 0;
         }
     }
+}
+
+/// The length of the reserve in a folder; 0 without one.
+fn file_bytes(disk: &dyn Disk, folder: &Path) -> u64 {
+    disk.open_read(&folder.join(RESERVE_FILE)).and_then(|file| file.len()).unwrap_or(0)
 }
