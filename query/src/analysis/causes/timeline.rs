@@ -74,6 +74,7 @@ impl Timeline {
         requests.retain(|request| !request.visits.is_empty());
         requests.sort_by_key(|request| (request.time, request.visits[0].record.0));
         let addresses = callees::complete(&mut requests, &names);
+        unmark_stray_logs(&mut requests);
         pool_rare_routes(&mut requests);
         drop_single_place(&mut requests, |process| &mut process.zone);
         drop_single_place(&mut requests, |process| &mut process.machine);
@@ -255,6 +256,25 @@ fn pool_rare_routes(requests: &mut [Request]) {
     }
     let rare = by_route.into_values().filter(|lines| lines.len() < ROUTE_LINES_MIN);
     rare.flatten().for_each(|line| line.operation = Name::NONE);
+}
+
+/// An error log with an id is a failed request only in a service whose requests are such logs. As
+/// in `needle services`, these must be over twice as many as its spans and access lines.
+fn unmark_stray_logs(requests: &mut [Request]) {
+    let is_of_logs = |visit: &Visit| !visit.operation.is_some() && !visit.has_broken;
+    let mut counts: HashMap<Name, [f32; 2]> = HashMap::new();
+    for request in requests.iter().filter(|request| request.has_id()) {
+        for visit in request.visits.iter().filter(|visit| !visit.is_unanswered) {
+            counts.entry(visit.service).or_default()[usize::from(is_of_logs(visit))] +=
+                request.weight;
+        }
+    }
+
+    let visits = requests.iter_mut().flat_map(|request| &mut request.visits);
+    for visit in visits.filter(|visit| is_of_logs(visit)) {
+        let [named, of_logs] = counts.get(&visit.service).copied().unwrap_or_default();
+        visit.is_failed_request &= of_logs > 2.0 * named;
+    }
 }
 
 /// Forgets the zone or the machine if the records name only one. It would only tell the services
