@@ -241,8 +241,15 @@ fn copy_of(version: &str) -> (TempDir, Vec<Value>) {
 
 /// Checks a search for all records, and one for each id in them.
 fn assert_answers(server: &Server, expected: &[Value], when: &str) {
-    let found = server.search_with(&[("q", "-service:later"), ("order", "asc"), ("limit", "1000")]);
-    assert_eq!(found, expected, "{when}");
+    let search = |query: &str| {
+        let mut found = server.search_with(&[("q", query), ("order", "asc"), ("limit", "1000")]);
+        // The server derives this field from the attributes, and these versions lacked it.
+        for record in &mut found {
+            record.as_object_mut().unwrap().remove("failed_response");
+        }
+        found
+    };
+    assert_eq!(search("-service:later"), expected, "{when}");
     let ids = |record: &Value| -> Vec<String> {
         let requests = record["request_ids"].as_array().unwrap().iter();
         requests
@@ -256,8 +263,7 @@ fn assert_answers(server: &Server, expected: &[Value], when: &str) {
     for id in all {
         let carrying: Vec<&Value> =
             expected.iter().filter(|record| ids(record).contains(&id)).collect();
-        let found =
-            server.search_with(&[("q", &format!("id:{id}")), ("order", "asc"), ("limit", "1000")]);
+        let found = search(&format!("id:{id}"));
         assert_eq!(found.iter().collect::<Vec<_>>(), carrying, "{when}: {id}");
     }
 }

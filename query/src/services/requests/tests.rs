@@ -338,7 +338,8 @@ fn logs_whose_spans_exist_do_not_take_their_place() {
     for trace in 1..=20 {
         let began = if trace == 20 { 10 } else { 0 };
         for (service, line) in [("ids", ""), ("lines", "method=GET,path=/a,status=502")] {
-            records.of(service, began).span(SpanKind::SERVER, [trace, 1, 0], 11_000, false);
+            let has_failed = service == "lines" && began == 0;
+            records.of(service, began).span(SpanKind::SERVER, [trace, 1, 0], 11_000, has_failed);
             records.of(service, 11).log("", trace, true, line);
         }
         let kind = if trace == 20 { SpanKind::SERVER } else { SpanKind::INTERNAL };
