@@ -195,7 +195,7 @@ impl DeleteRequest {
 }
 
 fn id_test(id: &str) -> Result<IdTest, QueryError> {
-    IdTest::exact(IdKind::Any, id).ok_or_else(|| {
+    IdTest::of(IdKind::Any, id).ok_or_else(|| {
         QueryError::Parameter(format!(
             "{id:?} is not an id: use a trace, request or span id of at most 256 bytes"
         ))

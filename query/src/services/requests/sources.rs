@@ -246,7 +246,7 @@ impl Finder<'_, '_> {
         self.reader.add_failures(coverage);
         let traces = logs.iter().filter_map(|log| log.common().trace_id);
         let mut traced = 0;
-        for trace in traces.filter_map(|id| IdTest::exact(IdKind::Trace, &id.to_string())) {
+        for trace in traces.filter_map(|id| IdTest::of(IdKind::Trace, &id.to_string())) {
             let spans = vec![
                 Predicate::Id(trace),
                 Predicate::Signal(Signal::Spans),

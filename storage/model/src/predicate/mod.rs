@@ -629,23 +629,19 @@ impl IdTest {
     /// A test for an id in any spelling; `None` for a placeholder such as `-` or `null`. If a text
     /// may mean several ids, the test matches all of them.
     pub fn of(kind: IdKind, text: &str) -> Option<IdTest> {
-        let ids = if kind == IdKind::Span { Vec::new() } else { CanonicalId::readings(text) };
+        /// A random id of 64 bits is almost never shorter without its leading zeros.
+        const RANDOM_DIGITS_MIN: usize = 12;
+        let mut ids = if kind == IdKind::Span { Vec::new() } else { CanonicalId::readings(text) };
         let has_spans = matches!(kind, IdKind::Any | IdKind::Span);
-        let spans = if has_spans { SpanId::readings(text) } else { Vec::new() };
-        (!ids.is_empty() || !spans.is_empty()).then_some(IdTest { kind, ids, spans })
-    }
+        let mut spans = if has_spans { SpanId::readings(text) } else { Vec::new() };
 
-    /// The same, for operations that must not match more than intended, such as deletions: a short
-    /// text is only read as written, as an id or a decimal number.
-    pub fn exact(kind: IdKind, text: &str) -> Option<IdTest> {
-        const SURE_BYTES: usize = 12;
-        let mut test = IdTest::of(kind, text)?;
-        if text.trim().len() < SURE_BYTES {
-            let number = SpanId::from_decimal(text.trim());
-            test.ids.truncate(1);
-            test.spans.retain(|span| number == Some(*span));
+        // Many servers count their requests, and 32 in hex digits would be the request 50.
+        let text = text.trim();
+        if matches!(kind, IdKind::Any | IdKind::Request) && text.len() < RANDOM_DIGITS_MIN {
+            ids.truncate(1);
+            spans.retain(|span| SpanId::from_decimal(text) == Some(*span));
         }
-        (!test.ids.is_empty() || !test.spans.is_empty()).then_some(test)
+        (!ids.is_empty() || !spans.is_empty()).then_some(IdTest { kind, ids, spans })
     }
 
     /// A test for a trace or request id, in any spelling.

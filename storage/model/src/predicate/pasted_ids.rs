@@ -30,7 +30,7 @@ pub fn test_of_word(word: &str) -> Option<IdTest> {
     }
     let is_small = word.len() < NUMBER_DIGITS_MIN && word.bytes().all(|b| b.is_ascii_digit());
     let kind = if word.len() < SPAN_DIGITS { IdKind::Request } else { IdKind::Any };
-    IdTest::exact(kind, word).filter(|_| !is_small && word.contains(char::is_alphanumeric))
+    IdTest::of(kind, word).filter(|_| !is_small && word.contains(char::is_alphanumeric))
 }
 
 /// A word without the brackets and punctuation that were copied with it.

@@ -152,7 +152,7 @@ impl TestStore {
     }
 
     async fn delete(&self, id: &str) -> u64 {
-        let terms = IdTest::exact(IdKind::Any, id).unwrap().terms();
+        let terms = IdTest::of(IdKind::Any, id).unwrap().terms();
         let deleted = self.store().delete(&Tenant::default(), terms).await.unwrap();
         assert_eq!(deleted.coverage.failures, Vec::<String>::new());
         deleted.records
@@ -431,7 +431,7 @@ async fn a_shard_that_cannot_be_read_keeps_its_tombstone() {
     test_store.crash();
     let deleted = test_store
         .store()
-        .delete(&Tenant::default(), IdTest::exact(IdKind::Any, "a").unwrap().terms())
+        .delete(&Tenant::default(), IdTest::of(IdKind::Any, "a").unwrap().terms())
         .await
         .unwrap();
     assert_eq!(

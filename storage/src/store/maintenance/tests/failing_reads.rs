@@ -32,7 +32,7 @@ fn failure_of(step: impl Fn() -> Result<bool, String>) -> String {
 }
 
 async fn delete_unread(test_store: &TestStore, id: &str) {
-    let terms = IdTest::exact(IdKind::Any, id).unwrap().terms();
+    let terms = IdTest::of(IdKind::Any, id).unwrap().terms();
     test_store.store().delete(&Tenant::default(), terms).await.unwrap();
 }
 
