@@ -153,6 +153,18 @@ fn a_computed_label_is_erased_however_many_newer_records_are_deleted() {
 }
 
 #[test]
+fn the_number_of_a_request_is_not_read_as_hex_digits() {
+    let server = Server::start();
+    server.send_lines(&[32, 50].map(|id| json!({"request_id": id, "msg": "served"})));
+    assert_eq!(server.journey("32")["nodes"][0]["logs"].as_array().map(Vec::len), Some(1));
+    for q in ["request:32", "id:32", "needle.id:32"] {
+        assert_eq!(server.search(q).len(), 1, "{q}");
+    }
+    assert_eq!(delete(&server, &[("q", "request:32")]).expect(200)["deleted"], 1);
+    assert_eq!(server.search("served")[0]["request_ids"], json!(["50"]));
+}
+
+#[test]
 fn an_empty_or_partly_understood_condition_is_refused() {
     let server = Server::start();
     logins(&server);
@@ -165,6 +177,7 @@ fn an_empty_or_partly_understood_condition_is_refused() {
         (r#"{service_name="shop"}"#, "without steps"),
         ("-servce:pay", "did you mean `service`"),
         ("login or logout", "in capitals"),
+        ("service<>pay", "is read as a text"),
         ("user.id:", "no value"),
         ("login (user.id: u-1)", "no value"),
         ("login -user.id>=5", "cannot compare"),

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use needle_api::MarkKind;
 use needle_sql::note_on_list;
 use needle_sql::steps::{Expression, Function, Part, Step};
 use needle_storage::FieldCounts;
@@ -101,7 +102,32 @@ pub fn misreading(query: &Query) -> Option<String> {
     if lacks_value(query.text()) {
         return Some("a field has no value after its `:`: add it, or use quotes".to_owned());
     }
-    query.hints().iter().cloned().chain(of(query.filter(), &[], true, |_| None)).next()
+    let slip = unread_operator(query.translated_text());
+    query.hints().iter().cloned().chain(slip).chain(of(query.filter(), &[], true, |_| None)).next()
+}
+
+/// Names the first word or value that looks like an operator, or like a list.
+fn unread_operator(condition: &str) -> Option<String> {
+    const OPERATORS: [&str; 5] = ["<>", "!:", "~=", "=>", "=<"];
+    describe(condition, None).tokens.into_iter().find_map(|token| {
+        let text = &condition[token.start..token.end];
+        let is_operator = match token.kind {
+            MarkKind::Word => {
+                OPERATORS.iter().any(|it| text.contains(it))
+                    || text.chars().all(|it| it.is_ascii_punctuation() && it != '*')
+            }
+            MarkKind::Value => text.starts_with(['=', '!', '<', '>', '~']),
+            _ => false,
+        };
+        let advice = if is_operator {
+            "negate with `-name:value` or `name!=value`"
+        } else if token.kind == MarkKind::Value && text.contains(',') {
+            "write a list as `name:(a, b)`"
+        } else {
+            return None;
+        };
+        Some(format!("`{text}` is read as a text: {advice}, or use quotes"))
+    })
 }
 
 /// Whether a word outside of quotes ends with `:`. A search takes `user.id:` for a word.
@@ -351,6 +377,19 @@ mod tests {
                 warnings(query, true)
             );
             assert_eq!(warnings(query, false), Vec::<String>::new(), "{query}");
+        }
+    }
+
+    #[test]
+    fn a_text_that_looks_like_an_operator_or_a_list_is_a_misreading() {
+        let reason = |text| misreading(&Query::parse(text).unwrap());
+        for text in
+            ["a<>b", "a <> b", "- service:b", "! b", "a!==b", "a!:b", "a:!b", "-service:a,b"]
+        {
+            assert!(reason(text).is_some_and(|it| it.contains("is read as a text")), "{text}");
+        }
+        for text in ["-a:b", "a!=b", "a:>5", "a:(b,c)", "a:\"b,c\"", "\"<>\"", "/a?b=c", "* -b"] {
+            assert_eq!(reason(text), None, "{text}");
         }
     }
 
