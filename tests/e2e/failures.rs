@@ -144,6 +144,10 @@ fn an_access_line_adds_no_error_to_the_exception_of_its_request() {
     let groups = Vec::from_iter(errors["groups"].as_array().unwrap().iter().map(counts));
     assert_eq!(groups, [json!(["no stock", 3, 3]), json!(["GET /cart: 500: cart", 2, 2])]);
     assert_eq!(json!([errors["total"], errors["total_requests"]]), json!([5, 5]));
+
+    send_log(&server, json!({"service": "proxy", "method": "GET", "path": "/", "status": 502}));
+    let notes = server.get("/api/v1/errors", &[]).expect(200)["notes"].to_string();
+    assert!(notes.contains("between 5 and 6 requests"), "{notes}");
 }
 
 #[test]

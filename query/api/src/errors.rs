@@ -19,7 +19,8 @@ pub struct ErrorsAnswer {
     /// Number of all errors: the records with `is:failure OR has:exception`, except for a failed
     /// response of a request that has another error in the same service.
     pub total: u64,
-    /// Number of the requests with an error, counted as in a group.
+    /// Number of the requests with an error, counted as in a group. If only some errors have ids,
+    /// it is a lower bound, and a note says so.
     pub total_requests: u64,
     /// Start of the first bucket. Null without records and without a time range.
     #[serde(with = "time")]

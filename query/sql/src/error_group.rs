@@ -92,14 +92,19 @@ impl<'a> ErrorText<'a> {
             let code = if is_only_code { status.to_owned() } else { self.code(&pattern) };
             return joined([&operation_of(self.operation), kind, &code, &pattern]);
         };
-        let head = if kind.is_empty() { pattern } else { joined([kind, &self.code("")]) };
+        // A client of gRPC throws the same exception for every code.
+        let code = self.grpc_error().map_or_else(|| self.code(""), str::to_owned);
+        let head = if kind.is_empty() { pattern } else { joined([kind, &code]) };
         [vec![head], trace.frames()].concat().join(FRAME_START)
     }
 
     /// The name of the gRPC code unless that is `OK`, or else the HTTP status.
     fn status(&self) -> &'a str {
-        let code = grpc_code(self.outcome).filter(|code| *code > 0);
-        code.map_or(self.status_code, |code| GRPC_CODES[code])
+        self.grpc_error().unwrap_or(self.status_code)
+    }
+
+    fn grpc_error(&self) -> Option<&'static str> {
+        grpc_code(self.outcome).filter(|code| *code > 0).map(|code| GRPC_CODES[code])
     }
 
     /// The failed response of a log. The label of an access line begins with its method.
@@ -285,6 +290,14 @@ ORA-01017: denied
                 "Charge: UNAVAILABLE"
             );
         }
+    }
+
+    #[test]
+    fn the_code_of_grpc_tells_exceptions_with_one_stack_apart() {
+        let stack = "RpcError: no\n    at call (/app/a.js:3:9)";
+        let group = |code| ErrorText::of(["RpcError", stack, "", "", "Get", "", "", code]).group();
+        assert!(group("5").starts_with("RpcError: NOT_FOUND\n"), "{}", group("5"));
+        assert!(group("14").starts_with("RpcError: UNAVAILABLE\n"), "{}", group("14"));
     }
 
     #[test]

@@ -20,6 +20,8 @@ use crate::{
 
 /// The HTTP statuses of a server error (RFC 9110, 15.6).
 const SERVER_ERRORS: Range<i64> = 500..600;
+/// The last status in IANA's registry. Without a method, a higher one is likely of SMTP or FTP.
+const REGISTERED_MAX: i64 = 511;
 /// A proxy writes a smaller status if there was no response: Envoy 0, and HAProxy -1.
 const STATUS_MIN: i64 = 100;
 /// Other protocols also log a method and a status, and their 0 means success.
@@ -90,7 +92,11 @@ impl FailedResponse {
 
         // The key `status` also holds words.
         match statuses.find_map(whole_number) {
-            Some(status) if SERVER_ERRORS.contains(&status) => Some(FailedResponse::Http(status)),
+            Some(status) if SERVER_ERRORS.contains(&status) => {
+                let is_of_http =
+                    status <= REGISTERED_MAX || signal == Signal::Spans || methods.any(is_http);
+                is_of_http.then_some(FailedResponse::Http(status))
+            }
             // A browser gives the span of an opaque response the status 0, although it succeeded.
             Some(..STATUS_MIN) if signal == Signal::Logs && methods.any(is_http) => {
                 Some(FailedResponse::Missing)
@@ -261,7 +267,7 @@ mod tests {
         (r#"{"status":503}"#, Some("503")),
         (r#"{"http.status_code":"500"}"#, Some("500")),
         (r#"{"statusCode":502.0}"#, Some("502")),
-        (r#"{"status_code":"none","status":599}"#, Some("599")),
+        (r#"{"status_code":"none","status":599,"method":"GET"}"#, Some("599")),
         (r#"{"http.response.status_code":200,"status":500}"#, None),
         (r#"{"status":499}"#, None),
         (r#"{"status":600}"#, None),
@@ -275,6 +281,12 @@ mod tests {
         (r#"{"rpc.grpc.status_code":0}"#, None),
         (r#"{"user":500}"#, None),
     ];
+
+    #[test]
+    fn a_code_of_smtp_is_no_failed_response() {
+        let attributes = [("status".to_owned(), Value::Int(550))];
+        assert_eq!(FailedResponse::from_attributes(Signal::Logs, &attributes), None);
+    }
 
     #[test]
     fn records_and_rows_have_the_same_failures() {

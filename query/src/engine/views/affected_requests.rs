@@ -228,6 +228,7 @@ mod tests {
             lines.log("app", 2, "called").request(&inner).request(&outer);
             lines.log("app", 3, "broke").request(&inner).severity(Severity::ERROR);
         }
+        jobs.span("cron", SpanKind::SERVER, 1, 0, 3 * HOUR_MS, 4 * HOUR_MS).of_trace(200);
         for (shop, first, requests) in [(jobs, 1, 0), (lines, 0, 130)] {
             let store = TestStore::joining(true);
             store.append_records(&shop.records, 0);

@@ -75,7 +75,14 @@ impl QueryEngine {
             let lines = groups.iter().map(|it| it.tally.lines_without_id).sum();
             let total_requests = requests.total.max(lines);
             groups.truncate(limit);
-            let notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
+            let mut notes = context.notes(&scope.query, &scope.query.filter, (start, end), false);
+            if requests.total > 0 && lines > 0 {
+                let most = requests.total + lines;
+                notes.push(format!(
+                    "some access lines have no id, so between {total_requests} and {most} requests \
+                     are affected"
+                ));
+            }
             Ok(ErrorsAnswer {
                 groups: described(context, &errors, groups, &requests, buckets)?,
                 total_groups,
