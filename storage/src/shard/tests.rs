@@ -197,7 +197,7 @@ fn without_parts(meta: &mut ShardMeta, bytes: &mut [u8]) {
 fn in_older_shards_fields_of_events_scopes_and_links_are_found_as_well() {
     let mut spans = SpansBuilder::with_capacity(0);
     spans.set_scope(Some(r#"{"name":"io.http","attributes":{"team":"blue"}}"#));
-    let links = r#"[{"span_id":"00f067aa0ba902b7","attributes":{"queue":"jobs"}}]"#;
+    let links = r#"[{"span_id":"00f067aa0ba902b8","attributes":{"queue":"jobs"}}]"#;
     for n in 0..6_000 {
         let event =
             r#"[{"name":"exception","attributes":{"exception.type":"java.io.IOException"}}]"#;
