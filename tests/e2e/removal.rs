@@ -180,7 +180,7 @@ fn a_match_within_a_longer_text_is_refused_until_whole_or_part_is_chosen() {
         ("10.0.0.1", "10.0.0.1", "10.0.0.1.5"),
         ("(u-47 OR u-48) -other", "u-47", "u-47-b"),
         ("db", "db", "db.example.net"),
-        (r#""/home/max""#, "/home/max", "/home/max/notes"),
+        (r#""/data/max""#, "/data/max", "/data/max/notes"),
     ] {
         let lines = |text: &str| {
             [format!("sent to {text}."), format!("user={text} ok"), format!("got '{text}'")]

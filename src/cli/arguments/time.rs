@@ -360,7 +360,7 @@ mod tests {
             ("11/10/2026", "the day or the month"),
             ("2026-11-19 14:00 CST", "several zones"),
             ("2026-10-25 02:30", "change of the clocks"),
-            ("29 Mar 2026 02:30", "change of the clocks"),
+            ("2026-03-29 02:30", "change of the clocks"),
         ] {
             let error = refuse_ambiguous(text, &now()).expect_err(text).to_string();
             assert!(error.contains(reason), "{text}: {error}");

@@ -260,8 +260,8 @@ mod tests {
         check("u-47*", &["u-470", "u-47-b"], &["b-u-47"]);
         check("lee", &["hi, Lee!"], &["ann.lee", "lee@example.com"]);
         check("card declined", &["card: declined."], &["gift-card declined", "card_declined"]);
-        let parts = ["/home/lee/a", "/mnt/home/lee", r"\/home\/lee\/a", "home/lee"];
-        check("/home/lee", &["in /home/lee/.", "file:///home/lee", r"\/home\/lee"], &parts);
+        let parts = ["/data/lee/a", "/mnt/data/lee", r"\/data\/lee\/a", "data/lee"];
+        check("/data/lee", &["in /data/lee/.", "file:///data/lee", r"\/data\/lee"], &parts);
         check(r"C:\Users\lee", &[r"C:\\Users\\lee"], &[r"C:\Users\lee\a"]);
         check("οδος@café.gr", &["ΟΔΟΣ@cafe\u{301}.gr"], &["η.οδος@café.gr"]);
     }
