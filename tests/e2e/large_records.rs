@@ -111,6 +111,23 @@ fn the_pages_of_a_journey_and_its_file_have_each_record_once() {
 }
 
 #[test]
+fn a_list_finds_each_journey_of_large_records_once() {
+    let server = Server::start_with(&[LIMIT]);
+    let id = |n: u64| format!("order-8c41d07e{n:02}");
+    for n in 0..RECORDS {
+        let mut line = line(n);
+        line["request_id"] = json!(id(n / 2));
+        server.send_lines(&[line]);
+        if n % 8 == 7 {
+            server.flush();
+        }
+    }
+    let pages = pages(&server, "/api/v1/journeys", &[("limit", "12")]);
+    let found = items(&pages, "journeys").into_iter().map(|it| it["id"].as_str().unwrap());
+    assert_eq!(Vec::from_iter(found), Vec::from_iter((0..RECORDS / 2).rev().map(id)));
+}
+
+#[test]
 fn the_logs_of_one_node_go_on_over_pages() {
     let server = Server::start_with(&[LIMIT]);
     for n in 0..20 {

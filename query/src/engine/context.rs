@@ -252,7 +252,12 @@ impl QueryContext {
 
 impl journey::SearchReader for QueryContext {
     fn search(&self, search: &Search) -> Result<FoundRecords, ReadError> {
-        search::before(&self.snapshot, search, self.until, &self.cancelled())
+        search::before(&self.snapshot, Snapshot::search, search, self.until, &self.cancelled())
+    }
+
+    fn search_headers(&self, search: &Search) -> Result<FoundRecords, ReadError> {
+        let find = Snapshot::search_headers;
+        search::before(&self.snapshot, find, search, self.until, &self.cancelled())
     }
 }
 

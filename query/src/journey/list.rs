@@ -76,6 +76,9 @@ struct Match {
 /// Reads the matches of a search, newest first.
 struct Matches {
     rest: Search,
+    /// Whether a page has ended early. Then only headers are read, because a search for each few
+    /// records is slow. Small records are read whole: they are cached, and read side by side.
+    are_large: bool,
     /// Matches that are read, but in no window yet.
     unused: VecDeque<Record>,
     has_unread: bool,
@@ -88,6 +91,7 @@ impl Matches {
     fn new(wanted: &Search) -> Matches {
         Matches {
             rest: Search { limit: JOURNEYS_SCAN_RECORDS, ascending: false, ..wanted.clone() },
+            are_large: false,
             unused: VecDeque::new(),
             has_unread: true,
             opening_ids: HashSet::new(),
@@ -108,12 +112,14 @@ impl Matches {
         size: usize,
     ) -> Result<Vec<Match>, ReadError> {
         if self.unused.is_empty() {
-            let found = read.search(&self.rest)?;
+            let found = if self.are_large {
+                read.search_headers(&self.rest)?
+            } else {
+                read.search(&self.rest)?
+            };
+            self.are_large |= found.more && found.records.len() < self.rest.limit;
             self.has_unread = found.more && !found.records.is_empty();
             self.rest.after = found.records.last().map(place_of);
-            // After a page of large records, the next search need not find many more than fit.
-            let limit_max = self.rest.limit.max(JOURNEYS_SCAN_RECORDS);
-            self.rest.limit = (2 * found.records.len()).clamp(1, limit_max);
             self.coverage.include(found.coverage);
             self.unused = found.records.into();
         }

@@ -37,6 +37,8 @@ use crate::stitch::{LOG_KEYS, NodeRecords, PageEnd, RecordVisitor, SPAN_KEYS, fi
 pub(crate) trait SearchReader: JourneyReader {
     /// Matching records in order.
     fn search(&self, search: &Search) -> Result<FoundRecords, ReadError>;
+    /// The same with only their times, ids and names.
+    fn search_headers(&self, search: &Search) -> Result<FoundRecords, ReadError>;
 }
 
 /// Reads outlines from a snapshot.

@@ -48,9 +48,13 @@ pub(crate) fn limit_of(request: &SearchRequest) -> Result<usize, QueryError> {
     Ok(request.limit.min(SEARCH_LIMIT_MAX))
 }
 
+/// [`Snapshot::search`] or [`Snapshot::search_headers`].
+type FindRecords = fn(&Snapshot, &Search, &dyn Fn() -> bool) -> Result<FoundRecords, ReadError>;
+
 /// Searches among the records that were accepted before `until`.
 pub(crate) fn before(
     snapshot: &Snapshot,
+    find: FindRecords,
     search: &Search,
     until: RecordId,
     cancelled: &dyn Fn() -> bool,
@@ -58,7 +62,7 @@ pub(crate) fn before(
     let (mut search, mut earlier) = (search.clone(), FoundRecords::default());
     let limit = search.limit;
     loop {
-        let FoundRecords { records, more, coverage } = snapshot.search(&search, cancelled)?;
+        let FoundRecords { records, more, coverage } = find(snapshot, &search, cancelled)?;
         search.after = records.last().map(|last| (last.common().time, last.common().record_id));
         let has_later = records.iter().any(|record| record.common().record_id >= until);
         earlier.records.extend(records.into_iter().filter(|it| it.common().record_id < until));

@@ -1,7 +1,7 @@
 //! Bounds the memory of a journey.
 //!
-//! A worker that logs one id on every line makes a journey of millions of records. If a round of the
-//! search finds more than fits, the rest of it is only surveyed, and the search begins again:
+//! A worker that logs one id on every line makes a journey of millions of records. If a round of
+//! the search finds more than fits, the rest of it is only surveyed, and the search begins again:
 //!
 //! - without the *large hubs* of that round. Their records do not belong to the journey anyway.
 //! - if it has none, with a *cut*: the round takes only its earliest records, and is the last one.

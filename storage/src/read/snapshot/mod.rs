@@ -29,7 +29,7 @@ use crate::catalog::{Target, Tombstone};
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{ShardList, StoreState, Tombstones};
 use crate::model::field_stats::{FieldCounts, field_columns};
-use crate::model::{Record, RecordId, Tenant, UnixNanos, column};
+use crate::model::{Record, RecordId, RecordPlace, Tenant, UnixNanos, column};
 use crate::predicate::{Predicate, RecordFilter, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::scan::time_range::TimeRange;
 
@@ -316,7 +316,40 @@ impl Snapshot {
         search: &Search,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<FoundRecords, ReadError> {
-        let (mut hits, mut more, mut coverage) = self.nearest(search, cancelled)?;
+        let (hits, more, mut coverage) = self.covered_hits(search, cancelled)?;
+        let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
+        Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
+    }
+
+    /// The same with only the times, ids and names of the records. So large records do not end it
+    /// before the limit.
+    pub fn search_headers(
+        &self,
+        search: &Search,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<FoundRecords, ReadError> {
+        let (hits, more, mut coverage) = self.covered_hits(search, cancelled)?;
+        let place = |(at, hit): (usize, &PendingHit)| (RecordPlace::of(hit.source, hit.row), at);
+        let mut wanted = Vec::from_iter(hits.iter().enumerate().map(place));
+        wanted.sort_unstable();
+        let places = Vec::from_iter(wanted.iter().map(|(place, _)| *place));
+
+        let mut records = vec![None; hits.len()];
+        let header = HeaderProjection { log_attributes: &[], span_attributes: &[], whole_max: 0 };
+        let read = self.outlines_at(&places, header, cancelled, &mut |at, record| {
+            records[wanted[at].1] = Some(record);
+        })?;
+        coverage.add_failures(read.failures);
+        Ok(FoundRecords { records: records.into_iter().flatten().collect(), more, coverage })
+    }
+
+    /// The hits of a search in the time that it has covered, and whether there are more.
+    fn covered_hits(
+        &self,
+        search: &Search,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<(Vec<PendingHit>, bool, Coverage), ReadError> {
+        let (mut hits, mut more, coverage) = self.nearest(search, cancelled)?;
         // An unread source may have records that belong before a hit outside of the covered time.
         if let Some(covered) = coverage.covered {
             hits.retain(|hit| covered.contains(hit.place.0));
@@ -327,9 +360,7 @@ impl Snapshot {
         let last = hits.last().filter(|_| more && search.ascending);
         let end = last.map(|last| last.place.0.saturating_add_signed(1)).or(search.end);
         self.note_times(&search.predicate, TimeRange(search.start, end));
-
-        let (records, fetched) = self.fetch_page(&hits, &mut coverage, cancelled)?;
-        Ok(FoundRecords { records, more: more || fetched < hits.len(), coverage })
+        Ok((hits, more, coverage))
     }
 
     /// The places of the matches of a search, and whether there are more.
