@@ -68,8 +68,9 @@ fn crash(store: Arc<Store>, gate: &Gate) {
     drop(store);
 }
 
+/// All records. A large one has a page of its own.
 fn found(store: &Store) -> FoundRecords {
-    let search = Search {
+    let mut search = Search {
         predicate: Predicate::All,
         start: None,
         end: None,
@@ -77,7 +78,15 @@ fn found(store: &Store) -> FoundRecords {
         after: None,
         limit: usize::MAX,
     };
-    store.snapshot(&Tenant::default()).search(&search, &|| false).unwrap()
+    let (snapshot, mut records) = (store.snapshot(&Tenant::default()), Vec::new());
+    loop {
+        let mut page = snapshot.search(&search, &|| false).unwrap();
+        search.after = page.records.last().map(|it| (it.common().time, it.common().record_id));
+        records.append(&mut page.records);
+        if !page.more {
+            return FoundRecords { records, ..page };
+        }
+    }
 }
 
 fn numbers(store: &Store) -> Vec<u64> {
