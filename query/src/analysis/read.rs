@@ -261,7 +261,7 @@ impl<R: BulkReader> Collector<'_, R> {
             after: None,
             limit: USUAL_REQUESTS,
         };
-        let found = reader.snapshot().search(&search, &|| reader.is_cancelled())?;
+        let found = reader.snapshot().search_headers(&search, &|| reader.is_cancelled())?;
         Ok(found.records.iter().map(|it| (it.common().record_id, it.common().time)).collect())
     }
 

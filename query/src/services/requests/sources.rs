@@ -242,7 +242,8 @@ impl Finder<'_, '_> {
         tests.extend([Predicate::Signal(Signal::Logs), own.clone()]);
         let predicate = Predicate::And(tests);
         let first = Search { predicate, start, end, ascending: true, after: None, limit: PROBES };
-        let FoundRecords { records: logs, coverage, .. } = snapshot.search(&first, cancelled)?;
+        let FoundRecords { records: logs, coverage, .. } =
+            snapshot.search_headers(&first, cancelled)?;
         self.reader.add_failures(coverage);
         let traces = logs.iter().filter_map(|log| log.common().trace_id);
         let mut traced = 0;
