@@ -9,7 +9,6 @@ mod coverage;
 mod dictionary_builder;
 mod escapes;
 mod excluded_records;
-pub mod failure;
 pub mod field_stats;
 pub mod id_terms;
 mod ids;
@@ -54,6 +53,7 @@ pub use ids::{CanonicalId, IdHash, IdTerm, SpanId, TraceId};
 pub use json_scalars::JsonScalar;
 pub use letter_variants::{has_letter_variants, with_usual_letters};
 pub use number_column::{NumberColumn, Numbers};
+pub use predicate::failure;
 pub use record::{
     CommonFields, Link, Log, Record, RecordId, Span, SpanEvent, SpanKind, StatusCode,
     attributes_bytes,

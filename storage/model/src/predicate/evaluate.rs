@@ -3,6 +3,7 @@
 use super::attributes::attribute;
 use super::durations::duration_of;
 use super::every_value::ValueSearch;
+use super::failure::FailureReader;
 use super::id_values::id_of;
 use super::texts::{some_text, some_text_of_body};
 use super::value_set::ValueSet;
@@ -10,7 +11,6 @@ use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
 use super::{Comparison, Field, FieldTest, IdKind, IdTest, Literal, Predicate, TextTest};
 use crate::conventions::EXCEPTION_KEYS;
-use crate::failure::FailureReader;
 use crate::labels::LabelSourceReader;
 use crate::{
     CanonicalId, ColumnValue, ORIGINAL_KEY, RecordsView, SENDER_KEY, Severity, Signal, SpanKind,

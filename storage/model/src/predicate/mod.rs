@@ -10,6 +10,7 @@ mod durations;
 mod evaluate;
 mod every_value;
 mod facet;
+pub mod failure;
 mod id_set;
 mod id_values;
 mod id_words;
@@ -43,7 +44,6 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 use crate::conventions::duration_keys;
-use crate::failure::FailedResponse;
 use crate::field_stats::FieldCounts;
 use crate::id_terms::IdMatcher;
 use crate::labels::Derived;
@@ -53,11 +53,12 @@ use crate::{
     terms_of_word,
 };
 
-pub(crate) use attributes::{AttributeReader, attribute_of};
+pub(crate) use attributes::attribute_of;
 pub use durations::{DurationReader, stated_duration};
 use evaluate::{form_holds, severity_number_holds, word_holds};
 pub use evaluate::{holds, resource_test_holds};
 pub use facet::{Facet, FacetValues, deciding};
+use failure::FailedResponse;
 pub use id_values::identity;
 pub use id_words::{for_each_id_word, hash_of_id_word};
 pub use literal::{
@@ -125,7 +126,7 @@ pub enum Predicate {
         /// Only requests that failed.
         failed: bool,
     },
-    /// The record states a [response that has failed](crate::failure).
+    /// The record states a [response that has failed](failure).
     HasFailedResponse,
 }
 

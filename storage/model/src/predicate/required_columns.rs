@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::facet::deciding;
+use super::failure::FailedResponse;
 use super::within::places_of;
 use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
 use crate::conventions::{EXCEPTION_KEYS, EXCEPTION_MESSAGE, keys_for_durations};
-use crate::failure::FailedResponse;
 use crate::field_stats::FieldCounts;
 use crate::labels::{Derived, label_keys, target_keys};
 use crate::{

@@ -10,6 +10,7 @@ use super::evaluate::{
     duration_holds, field_holds, form_holds, holds, resource_value_passes, word_holds,
 };
 use super::every_value::ValueSearch;
+use super::failure::FailureReader;
 use super::id_set::IdSet;
 use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
@@ -19,7 +20,6 @@ use super::value_test::text_matches;
 use super::within::{WithinReader, places_of};
 use super::word_search::{WordSet, WordSource};
 use super::{DurationReader, Field, FieldTest, IdTest, Predicate, TextTest};
-use crate::failure::FailureReader;
 use crate::{ColumnValue, DictionaryView, NumberColumn, RecordsView, ValueKind, attribute_column};
 
 /// The number of rows between two checks whether the query was cancelled.

@@ -12,8 +12,9 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use super::attributes::AttributeReader;
+use super::{Comparison, Field, FieldTest, Literal, Predicate};
 use crate::conventions::{METHOD, OUTCOME, REQUEST_LINE, STATUS};
-use crate::predicate::{AttributeReader, Comparison, Field, FieldTest, Literal, Predicate};
 use crate::{
     ColumnValue, Log, Record, RecordsView, Severity, Signal, Span, StatusCode, Value, ValueKind,
 };
