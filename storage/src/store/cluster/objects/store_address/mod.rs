@@ -73,6 +73,13 @@ impl StoreAddress {
                         variables or in a profile"
                 .to_owned());
         }
+        if url.fragment().is_some() {
+            return Err(
+                "the address of the object store has a #: parameters begin with ?, and a # \
+                        of the path is written as %23"
+                    .to_owned(),
+            );
+        }
         let (mut endpoint_url, mut region, mut profile, mut env_prefix) = (None, None, None, None);
         for (name, value) in url.query_pairs() {
             let parameter = match (name.as_ref(), kind) {
@@ -83,6 +90,11 @@ impl StoreAddress {
                 // Without a mistyped `endpoint` or `profile`, records would go to another place.
                 _ => return Err(unknown_parameter(&name, kind)),
             };
+            if name != "endpoint" && value.contains('=') {
+                return Err(format!(
+                    "the {name} of the object store has a =: join parameters by &"
+                ));
+            }
             *parameter = Some(value.into_owned());
         }
         url.set_query(None);

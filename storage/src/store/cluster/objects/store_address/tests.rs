@@ -151,6 +151,8 @@ fn an_unknown_parameter_is_refused_without_its_value() {
     for (address, name) in [
         ("s3://b/p?secret_key=hush&region=r", "secret_key"),
         ("s3://b/p?endpont=http://hush", "endpont"),
+        ("s3://b/p#endpoint=http://hush", "#"),
+        ("s3://b/p?region=r;endpoint=http://hush", "&"),
         ("az://c?profile=hush", "profile"),
         ("file:///a?endpoint=hush", "endpoint"),
     ] {
