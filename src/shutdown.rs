@@ -89,13 +89,16 @@ fn is_ignored(kind: SignalKind) -> bool {
     mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
 }
 
-/// Ends a command that follows at Ctrl-C, with 128 + SIGINT like a shell, unless it lacks input.
+/// Ends a command that follows at Ctrl-C.
 pub(crate) fn exit_at_ctrl_c() -> io::Result<()> {
-    on_ctrl_c(|| {
-        // The printing thread holds this lock while it writes whole lines.
-        let _stdout = io::stdout().lock();
-        temporary_folder::remove_and_exit(missing_input::exit_code(130));
-    })
+    on_ctrl_c(|| exit_interrupted())
+}
+
+/// Exits with 128 + SIGINT like a shell, unless the command lacks input.
+pub(crate) fn exit_interrupted() -> ! {
+    // The printing thread holds this lock while it writes whole lines.
+    let _stdout = io::stdout().lock();
+    temporary_folder::remove_and_exit(missing_input::exit_code(130))
 }
 
 /// Whether Ctrl-C is ignored, as it is in a background job of a script.

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
+use rustix::process::Signal;
+
 use crate::harness::{Process, Server, poll};
 
 /// Starts to follow a folder.
@@ -89,6 +91,33 @@ fn it_waits_for_a_server_that_starts_later_and_loses_no_deleted_log() {
     fs::remove_file(&log).unwrap();
     server.start_again_with(&["--http", &address]);
     assert_all(&server, 20);
+}
+
+#[test]
+fn a_stop_during_an_outage_keeps_the_lines_of_logs_that_are_deleted_around_it() {
+    for (signal, code) in [(Signal::TERM, 0), (Signal::INT, 130)] {
+        let mut server = Server::start();
+        let address = server.process().address("http");
+        server.kill();
+        let place = tempfile::tempdir().unwrap();
+        let folder = place.path().join("shop");
+        fs::create_dir(&folder).unwrap();
+        let log = folder.join("app.log");
+        append(&log, 0..10);
+
+        let mut follower = follow(&server, &folder);
+        follower.wait_for_text("waiting to retry");
+        append(&log, 10..20);
+        fs::remove_file(&log).unwrap();
+        append(&log, 20..30);
+        follower.signal(signal);
+        assert_eq!(follower.wait(), Some(code));
+        fs::remove_file(&log).unwrap();
+
+        server.start_again_with(&["--http", &address]);
+        let _again = follow(&server, &folder);
+        assert_all(&server, 30);
+    }
 }
 
 #[test]

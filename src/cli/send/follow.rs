@@ -21,7 +21,7 @@ mod successor;
 mod tracker;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
@@ -54,8 +54,14 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         "--follow needs files or folders; a pipe is always followed: leave out --follow"
     );
     let is_terminated = shutdown::watch_sigterm(STOP_WAIT_MAX)?;
+    let is_interrupted = Arc::<AtomicBool>::default();
     if !shutdown::is_ctrl_c_ignored() {
-        shutdown::exit_at_ctrl_c()?;
+        let flag = is_interrupted.clone();
+        shutdown::on_ctrl_c(move || {
+            flag.store(true, Ordering::Relaxed);
+            std::thread::sleep(STOP_WAIT_MAX);
+            shutdown::exit_interrupted();
+        })?;
     }
 
     // During an outage, each rotated and each deleted log stays open.
@@ -71,54 +77,79 @@ pub(super) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     }
 
     let sender = Arc::new(BatchSender::new(command, &client, &ProgressBar::hidden()));
-    let is_done = || client.is_overdue() || is_terminated.load(Ordering::Relaxed);
-    follow(&mut follower, &sender, &is_done)?;
-    Ok(ExitStatus::Found)
+    let threads = RequestThreads::new();
+    let is_set = |flag: &AtomicBool| flag.load(Ordering::Relaxed);
+    let is_done = || client.is_overdue() || is_set(&is_terminated) || is_set(&is_interrupted);
+    let outcome = follow(&mut follower, &sender, &threads, &is_done);
+    if is_done() {
+        follower.save_rest(Timestamp::now())?;
+    }
+    if is_set(&is_interrupted) {
+        shutdown::exit_interrupted();
+    }
+    outcome?;
+
+    // What is not stored before the process ends stays in the journal.
+    loop {
+        if !client.is_overdue() {
+            start_requests(&mut follower, &sender, &threads);
+        }
+        if !follower.has_requests() {
+            return Ok(ExitStatus::Found);
+        }
+        finish_requests(&mut follower, &threads, Duration::MAX)?;
+    }
 }
 
-/// Sends what is appended until `is_done`, and then the batches that it has read.
+/// Sends what is appended until `is_done`.
 fn follow(
     follower: &mut Follower<'_>,
     sender: &Arc<BatchSender>,
+    threads: &Requests,
     is_done: &dyn Fn() -> bool,
 ) -> anyhow::Result<()> {
-    let threads = RequestThreads::new();
     let mut searched = Instant::now();
     let mut polled = Instant::now();
-    loop {
-        let is_reading = !is_done();
-        if is_reading {
-            if searched.elapsed() >= SEARCH_INTERVAL {
-                follower.search(Timestamp::now());
-                searched = Instant::now();
-            }
-            if polled.elapsed() >= POLL_INTERVAL {
-                follower.poll();
-                polled = Instant::now();
-            }
-            follower.read(&Timestamp::now)?;
+    while !is_done() {
+        if searched.elapsed() >= SEARCH_INTERVAL {
+            follower.search(Timestamp::now());
+            searched = Instant::now();
         }
-
-        while let Some((ticket, batch)) = follower.start() {
-            let sender = sender.clone();
-            threads.spawn(ticket, move || sender.send_until_stored(&batch));
+        if polled.elapsed() >= POLL_INTERVAL {
+            follower.poll();
+            polled = Instant::now();
         }
-        if !is_reading && !follower.has_requests() {
-            return Ok(());
-        }
+        follower.read(&Timestamp::now)?;
+        start_requests(follower, sender, threads);
 
         // An answer ends the wait, because the next batch of its log can then be read.
-        let timeout = match is_reading {
-            true if follower.can_read() => Duration::ZERO,
-            true => POLL_INTERVAL.saturating_sub(polled.elapsed()),
-            false => Duration::MAX,
-        };
-        let mut outcome = Ok(());
-        for (ticket, sent) in threads.wait(timeout) {
-            outcome = outcome.and(sent.and_then(|()| follower.finish(ticket)));
-        }
-        outcome?;
+        let until_poll = POLL_INTERVAL.saturating_sub(polled.elapsed());
+        let timeout = if follower.can_read() { Duration::ZERO } else { until_poll };
+        finish_requests(follower, threads, timeout)?;
     }
+    Ok(())
+}
+
+type Requests = RequestThreads<anyhow::Result<()>>;
+
+fn start_requests(follower: &mut Follower<'_>, sender: &Arc<BatchSender>, threads: &Requests) {
+    while let Some((ticket, batch)) = follower.start() {
+        let sender = sender.clone();
+        threads.spawn(ticket, move || sender.send_until_stored(&batch));
+    }
+}
+
+/// Waits so long for an answer, and notes all that have come.
+fn finish_requests(
+    follower: &mut Follower<'_>,
+    threads: &Requests,
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    let mut outcome = Ok(());
+    for (ticket, sent) in threads.wait(timeout) {
+        outcome = outcome.and(sent.and_then(|()| follower.finish(ticket)));
+    }
+    outcome
 }
 
 /// Returns how many logs are kept open. Others are opened when they have changed.

@@ -16,6 +16,7 @@ use jiff::Timestamp;
 
 use super::super::SendCommand;
 use super::super::queue::{Queue, Ticket};
+use super::followed_file::RECORD_SILENCE;
 use super::journal::Journal;
 use super::outbox::{Outbox, PendingBatch};
 use super::position::Log;
@@ -116,9 +117,13 @@ impl<'a> Follower<'a> {
         self.due.iter().any(|log| self.has_room_for(*log))
     }
 
+    fn has_deleted_lines(&self, log: u64) -> bool {
+        self.contents[&log].iter().any(|index| self.tracker.has_deleted_lines(*index))
+    }
+
     /// Returns whether the queue takes the next batch of a log.
     fn has_room_for(&self, log: u64) -> bool {
-        if self.contents[&log].iter().any(|index| self.tracker.has_deleted_lines(*index)) {
+        if self.has_deleted_lines(log) {
             return !self.queue.has_all_bytes();
         }
         let is_preferred = self.busy.len() <= self.busy_max && self.busy.contains(&log);
@@ -145,7 +150,27 @@ impl<'a> Follower<'a> {
             }
         }
         self.due.extend(unfinished);
+        self.save(&new)
+    }
 
+    /// Reads the unsent lines into the journal while the queue has room, those of deleted files
+    /// first. Any other file may be deleted before the next run.
+    pub(super) fn save_rest(&mut self, now: Timestamp) -> anyhow::Result<()> {
+        self.search(now);
+        let mut new = Vec::new();
+        self.empty_outbox(&mut new);
+        let mut logs = Vec::from(std::mem::take(&mut self.due));
+        logs.sort_by_key(|log| !self.has_deleted_lines(*log));
+        for log in logs {
+            while !self.queue.has_all_bytes() && self.read_log(log, now, &mut new) {}
+            // There is no time to wait for more lines of the last record.
+            self.read_log(log, now + RECORD_SILENCE, &mut new);
+        }
+        self.save(&new)
+    }
+
+    /// Writes the changed positions and some new batches to the journal.
+    fn save(&mut self, new: &[Arc<PendingBatch>]) -> anyhow::Result<()> {
         if !std::mem::take(&mut self.is_changed) {
             return Ok(());
         }
