@@ -68,7 +68,7 @@ fn sigterm_ends_it_with_success_and_the_next_run_goes_on() {
         append(&folder.join("app.log"), lines.clone());
         let mut follower = follow(&server, &folder);
         assert_all(&server, lines.end);
-        follower.signal(rustix::process::Signal::TERM);
+        follower.signal(Signal::TERM);
         assert_eq!(follower.wait(), Some(0));
     }
 }
