@@ -167,9 +167,10 @@ impl Record {
             || self.failed_response.is_some()
     }
 
-    /// The body, or the name of a span, as text.
+    /// The body or the name of a span as text, or the message of a log without a body.
     pub(crate) fn text(&self) -> String {
         let body = self.body.as_ref().map(plain);
+        let body = body.filter(|it| !it.is_empty()).or_else(|| self.short_body.clone());
         if self.is_span() { self.name.clone().or(body) } else { body.or_else(|| self.name.clone()) }
             .unwrap_or_default()
     }

@@ -238,6 +238,23 @@ fn an_exception_in_a_log_says_as_much_as_an_event() {
     }
 }
 
+#[test]
+fn an_exception_adds_no_error_to_its_failed_span() {
+    for (span_id, errors) in [(CALL_ID, 1), (SPAN_ID, 2)] {
+        let server = Server::start();
+        send_spans(&server, &[span(json!({})), failed_call(json!({}))]);
+        let log = json!({"timeUnixNano": "1772334000050000000", "severityNumber": 17,
+            "traceId": ID, "spanId": span_id, "attributes": texts(&THROWN)});
+        let batch = json!({"resource": shop(), "scopeLogs": [{"logRecords": [log]}]});
+        let body = json!({"resourceLogs": [batch]}).to_string();
+        server.post("/v1/logs", "application/json", body).expect(200);
+        for _ in ["in memory", "in a shard"] {
+            assert_eq!(server.journey(ID)["services"][0]["errors"], errors);
+            server.flush();
+        }
+    }
+}
+
 fn texts(pairs: &[(&str, &str)]) -> Value {
     pairs.iter().map(|(key, text)| json!({"key": key, "value": {"stringValue": text}})).collect()
 }

@@ -31,6 +31,7 @@ mod duckdb;
 mod edge_cases;
 mod encrypted;
 mod errors;
+mod event_messages;
 mod export;
 mod failures;
 mod failures_in_public_data;

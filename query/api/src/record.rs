@@ -225,10 +225,10 @@ impl From<model::Record> for Record {
 fn short_body(log: &model::Log) -> Option<String> {
     let message = log.message().filter(|message| !message.trim().is_empty())?;
     let short = short_message(&log.common, &message);
-    let is_body = match log.body.as_ref()? {
+    let is_body = log.body.as_ref().is_some_and(|body| match body {
         model::Value::String(body) => body.trim() == short,
         body => body.text() == message,
-    };
+    });
     (!is_body).then_some(short)
 }
 

@@ -172,6 +172,7 @@ pub(super) fn target(name: &str) -> Target {
         LINE => Target::Fields(vec![
             Field::AppLine,
             Field::Attribute(vec![ORIGINAL_KEY.to_owned()]),
+            Field::EventMessage,
             Field::Body,
             Field::Name,
         ]),

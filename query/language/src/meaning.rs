@@ -100,7 +100,8 @@ fn in_line(regex: regex::Regex) -> Predicate {
     let lacks =
         |field| Predicate::Not(Box::new(Predicate::Field { field, test: FieldTest::Exists }));
     let original = Field::Attribute(vec![ORIGINAL_KEY.to_owned()]);
-    let in_body = Predicate::Or(vec![matches(&Field::Body), lacks(Field::Body)]);
+    let in_body = vec![matches(&Field::Body), lacks(Field::Body), matches(&Field::EventMessage)];
+    let in_body = Predicate::Or(in_body);
     let in_body = Predicate::And(vec![lacks(original.clone()), in_body]);
     let in_others = Predicate::Or(vec![matches(&original), in_body]);
     let in_others = Predicate::And(vec![lacks(Field::AppLine), in_others]);
@@ -108,11 +109,12 @@ fn in_line(regex: regex::Regex) -> Predicate {
     Predicate::And(vec![Predicate::Text(TextTest::Regex(regex)), in_line])
 }
 
-/// Makes the patterns in a test of the body also match the message, as its words do.
+/// Makes the patterns and `*` in a test of the body also match the message, as its words do.
 fn on_message(test: Predicate) -> Predicate {
     match test {
         Predicate::Field {
-            test: test @ (FieldTest::Regex(_) | FieldTest::Wildcard(_)), ..
+            test: test @ (FieldTest::Regex(_) | FieldTest::Wildcard(_) | FieldTest::Exists),
+            ..
         } => Predicate::Field { field: Field::Message, test },
         Predicate::Not(inner) => Predicate::Not(Box::new(on_message(*inner))),
         Predicate::And(all) => Predicate::And(all.into_iter().map(on_message).collect()),

@@ -112,6 +112,7 @@ fn narrowed(field: &Field, signal: Signal, known: &FieldCounts) -> Option<Field>
         Field::Severity
         | Field::Body
         | Field::Message
+        | Field::EventMessage
         | Field::AppLine
         | Field::LineForm
         | Field::SeverityText

@@ -18,7 +18,7 @@ use needle_storage::model::conventions::{
 use needle_storage::model::failure::{FailedResponse, GRPC_CODES, IS_FAILURE, grpc_code};
 use needle_storage::model::labels::LabelSource;
 use needle_storage::model::{
-    Attributes, Log, Record, Signal, SpanEvent, SpanId, StatusCode, UnixNanos, Value,
+    Attributes, Record, Signal, SpanEvent, SpanId, StatusCode, UnixNanos, Value,
 };
 use needle_storage::predicate::{IdKind, IdTest, Predicate};
 use needle_storage::{ReadError, short_message};
@@ -56,9 +56,8 @@ fn exceptions_of_failed_spans(nodes: &[Node]) -> Predicate {
 
 /// Turns each log that only records an exception into an event of its span.
 fn with_exceptions_as_events(mut errors: Vec<Record>) -> Vec<Record> {
-    let has_no_body = |log: &Log| log.body.as_ref().is_none_or(|body| body.as_str() == Some(""));
     let is_event = |record: &mut Record| {
-        let is_bare = matches!(record, Record::Log(log) if has_no_body(log));
+        let is_bare = matches!(record, Record::Log(log) if !log.has_body());
         !record.is_failure() || is_bare && exception_of(record).is_some()
     };
     for log in Vec::from_iter(errors.extract_if(.., is_event)) {

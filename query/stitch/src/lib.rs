@@ -150,7 +150,7 @@ pub fn stitch(
     let mut summary = SummaryBuilder::of(&spans, &logs)?;
     let spans = merge_duplicates(spans);
     summary.count_spans(&spans);
-    summary.count_failed_requests(&spans, &logs);
+    summary.count_failed_logs(&spans, &logs);
     summary.remove_hubs(&collected.hubs);
     let linked = summary.linked_journeys(&spans, std::mem::take(&mut collected.incoming));
 

@@ -131,7 +131,12 @@ fn value_at(record: &Map<String, Value>, place: &Field) -> Option<Value> {
         Field::Time => own("timestamp"),
         Field::Service => own("service"),
         Field::Severity | Field::SeverityText => own("severity"),
-        Field::Body | Field::Message => own("body"),
+        Field::Body => own("body"),
+        Field::Message => value_at(record, &Field::EventMessage).or_else(|| own("body")),
+        Field::EventMessage => {
+            let has_body = record.get("body").is_some_and(|body| !body.is_null() && body != "");
+            own("short_body").filter(|_| !has_body)
+        }
         Field::AppLine => own("app_line"),
         Field::Name => own("name"),
         Field::Derived(Derived::Label) => own("label").or_else(|| own("name")),

@@ -12,8 +12,8 @@
 //! | `\8,11`, `\24,` | the same, with the escapes of JSON decoded |
 //! | `=not paid` | this text |
 //!
-//! An event may have no body, such as an exception of OpenTelemetry's Java agent. Its message is
-//! its `exception.message`, or else its name.
+//! An event may have no body or an empty one, such as an exception of OpenTelemetry's SDKs. Its
+//! *event message* is its `exception.message`, or else its name. That is its message and its line.
 //!
 //! The logs of shard format 6 and before have no place. The [line reader](set_line_reader) of
 //! ingest finds their message each time that a query asks for it.
@@ -74,12 +74,15 @@ pub(crate) fn of<'t>(body: &'t str, place: Option<&'t str>) -> Cow<'t, str> {
     }
 }
 
-/// Returns the message of a log without a body. `attribute` reads the text under a key.
+/// The key of the attribute that an event message prefers to the name of the event.
+pub(crate) const EVENT_MESSAGE_KEY: &str = EXCEPTION_MESSAGE.standard[0];
+
+/// Returns the event message of a log without a body. `attribute` reads the text under a key.
 pub(crate) fn without_body<'t>(
-    attribute: impl FnOnce(&str) -> Option<Cow<'t, str>>,
+    attribute: impl FnOnce(&str) -> Option<&'t str>,
     event_name: Option<&'t str>,
-) -> Option<Cow<'t, str>> {
-    let texts = [attribute(EXCEPTION_MESSAGE.standard[0]), event_name.map(Cow::Borrowed)];
+) -> Option<&'t str> {
+    let texts = [attribute(EVENT_MESSAGE_KEY), event_name];
     texts.into_iter().flatten().find(|text| !text.is_empty())
 }
 

@@ -92,13 +92,8 @@ pub struct Log {
 impl Log {
     /// What people read of it.
     pub fn message(&self) -> Option<Cow<'_, str>> {
-        if self.body.as_ref().is_none_or(|body| body.as_str() == Some("")) {
-            let text = |key: &str| {
-                let (_, value) = self.common.attributes.iter().find(|(name, _)| name == key)?;
-                value.as_str().map(Cow::Borrowed)
-            };
-            let empty = self.body.as_ref().map(|_| Cow::Borrowed(""));
-            return message::without_body(text, self.event_name.as_deref()).or(empty);
+        if !self.has_body() {
+            return self.event_message().or(self.body.as_ref().map(|_| "")).map(Cow::Borrowed);
         }
 
         let place = self.message_place.as_deref();
@@ -111,9 +106,27 @@ impl Log {
     /// The line that the application wrote, without any envelope.
     pub fn line(&self) -> Option<Cow<'_, str>> {
         let original = self.common.attributes.iter().find(|(key, _)| key == ORIGINAL_KEY);
-        let other = || original.map(|(_, text)| text).or(self.body.as_ref());
         let own = self.app_line.as_deref().map(Cow::Borrowed);
-        own.or_else(|| other().map(|text| Cow::Owned(text.text())))
+        own.or_else(|| original.map(|(_, text)| text.text().into()))
+            .or_else(|| self.event_message().map(Cow::Borrowed))
+            .or_else(|| self.body.as_ref().map(|body| body.text().into()))
+    }
+
+    /// Whether its body has any text. OpenTelemetry's Python SDK sends an empty value for none.
+    pub fn has_body(&self) -> bool {
+        self.body.as_ref().is_some_and(|body| *body != Value::Empty && body.as_str() != Some(""))
+    }
+
+    /// Its [event message](message); none if it has a body.
+    fn event_message(&self) -> Option<&str> {
+        if self.has_body() {
+            return None;
+        }
+        let text = |key: &str| {
+            let (_, value) = self.common.attributes.iter().find(|(name, _)| name == key)?;
+            value.as_str()
+        };
+        message::without_body(text, self.event_name.as_deref())
     }
 }
 

@@ -73,7 +73,7 @@ fn of_field(field: &Field, test: &FieldTest) -> Option<Condition> {
         Field::Time | Field::Service | Field::Severity | Field::SeverityText => None,
         Field::Signal | Field::LineForm => None,
         Field::Body | Field::Message | Field::Name | Field::Derived(Derived::Label) => in_message(),
-        Field::AppLine => {
+        Field::AppLine | Field::EventMessage => {
             Some(Condition::Text { search: TextSearch::of_field(test)?, scope: TextScope::Line })
         }
         Field::Attribute(keys) if keys == &[ORIGINAL_KEY] => of_field(&Field::AppLine, test),

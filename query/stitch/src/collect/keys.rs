@@ -21,7 +21,7 @@ pub(crate) const THREAD_OR_ATTEMPT_KEYS: [&[&str]; 2] = [
     &["thread.id", "thread.name", "thread", "thread_name", "thread_id", "threadName"],
 ];
 /// The attributes that mark a log record as an exception. A stack trace is too large for a header.
-pub(crate) const EXCEPTION_KEYS: &[&str] = conventions::EXCEPTION_KEYS.split_at(2).0;
+pub(super) const EXCEPTION_KEYS: &[&str] = conventions::EXCEPTION_KEYS.split_at(2).0;
 
 /// Attributes with the id of a session, which many requests have in common.
 pub const SESSION_KEYS: [&str; 5] =

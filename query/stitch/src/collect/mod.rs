@@ -26,7 +26,7 @@ pub use closure::{
 pub(crate) use cut_traces::join_cut_traces;
 pub use id_sets::{ids_of_record, low_half};
 pub use interner::SourceInterner;
-pub(crate) use keys::{EXCEPTION_KEYS, THREAD_OR_ATTEMPT_KEYS};
+pub(crate) use keys::THREAD_OR_ATTEMPT_KEYS;
 pub use keys::{LOG_KEYS, SESSION_KEYS, SPAN_KEYS, URL_KEYS};
 pub use limit::JourneyLimit;
 pub use record_bits::RecordBits;

@@ -109,6 +109,11 @@ pub struct LogHeader {
 }
 
 impl LogHeader {
+    /// Whether it has the type or the message of an exception.
+    pub(crate) fn has_exception(&self) -> bool {
+        self.attributes.iter().any(|(key, _)| super::keys::EXCEPTION_KEYS.contains(&key.as_str()))
+    }
+
     /// The start and the end of the work that the record is about. A record with a duration is
     /// written at the end, unless it is an access line that says otherwise.
     pub fn request_range(&self) -> (UnixNanos, UnixNanos) {

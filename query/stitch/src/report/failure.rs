@@ -12,7 +12,7 @@ use needle_model::conventions::EXCEPTION_KEYS;
 use needle_model::failure::FailedResponse;
 use needle_model::{Attributes, Log, Record, Severity, Span, SpanKind, StatusCode};
 
-use crate::collect::{self, LogHeader, Role};
+use crate::collect::{LogHeader, Role};
 use crate::tree::{Tree, TreeNode};
 
 /// Whether a node is a span that does not stand for a request of its service.
@@ -75,8 +75,8 @@ pub(crate) fn explain_failure(node: &mut Node, is_step: bool) {
     } else if node.status == StatusCode::ERROR {
         let error = logs.iter().rev().find(|log| log.severity.is_error());
         // Without a body, the exception says more: it also has a type.
-        let has_body = |log: &&&Log| log.body.as_ref().is_some_and(|it| it.as_str() != Some(""));
-        let logged = error.filter(has_body).and_then(|log| log.message()).map(String::from);
+        let logged =
+            error.filter(|log| log.has_body()).and_then(|log| log.message()).map(String::from);
         let message = logged.filter(|text| !text.is_empty()).or_else(of_exception);
         let response = || logs.iter().rev().find_map(|log| log.failed_response()).map(describe);
         Some(Failure { source: FailureSource::Log, message: message.or_else(response) })
@@ -108,11 +108,9 @@ fn describe(response: FailedResponse) -> String {
 /// conventions, "Exceptions in logs", section "Severity".)
 fn shows_failure(log: &LogHeader, is_calling: bool) -> bool {
     let severity = log.severity;
-    let is_exception =
-        log.attributes.iter().any(|(key, _)| collect::EXCEPTION_KEYS.contains(&key.as_str()));
     let is_unhandled =
         severity == Severity::UNSPECIFIED || (is_calling && severity >= Severity::WARN);
-    severity.is_error() || (is_exception && is_unhandled)
+    severity.is_error() || (log.has_exception() && is_unhandled)
 }
 
 fn exceptions_in_events(span: &Span) -> Vec<RecordedException> {

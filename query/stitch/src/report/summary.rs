@@ -61,7 +61,6 @@ impl SummaryBuilder {
             });
             if let RecordRef::Log(log) = record {
                 self.services[number].logs += 1;
-                self.services[number].errors += usize::from(log.severity.is_error());
                 if self.whole_seconds.is_coarse(log) {
                     continue;
                 }
@@ -132,15 +131,19 @@ impl SummaryBuilder {
         }
     }
 
-    /// Counts the logs of failed responses as errors, unless their level or a span of their service
-    /// has counted already.
-    pub(crate) fn count_failed_requests(&mut self, spans: &[FlaggedSpan], logs: &[LogHeader]) {
-        let failed = spans.iter().filter(|it| it.span.status == StatusCode::ERROR);
-        let counted = BTreeSet::from_iter(failed.map(|it| &it.span.source.service));
+    /// Counts the error logs, and the logs of failed responses in services without a failed span.
+    /// The exception of a failed span adds no error, whether it is an event or a log.
+    pub(crate) fn count_failed_logs(&mut self, spans: &[FlaggedSpan], logs: &[LogHeader]) {
+        let failed = spans.iter().map(|it| &it.span).filter(|it| it.status == StatusCode::ERROR);
+        let services = BTreeSet::from_iter(failed.clone().map(|span| &span.source.service));
+        let ids = failed.filter_map(|span| Some((&span.source.service, span.span_id?)));
+        let ids: HashSet<_, ahash::RandomState> = ids.collect();
         let is_uncounted = |log: &&LogHeader| {
-            log.has_failed_response
-                && !log.severity.is_error()
-                && !counted.contains(&log.source.service)
+            let service = &log.source.service;
+            if !log.severity.is_error() {
+                return log.has_failed_response && !services.contains(service);
+            }
+            !(log.has_exception() && log.span_id.is_some_and(|id| ids.contains(&(service, id))))
         };
         for log in logs.iter().filter(is_uncounted) {
             let service = self.services.iter_mut().find(|it| it.name == *log.source.service);

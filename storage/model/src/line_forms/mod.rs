@@ -106,7 +106,7 @@ impl<'v, 'a> LineReader<'v, 'a> {
         let resource = view.resource().and_then(|resources| resources.code(row));
         let known = &mut self.has_objects[resource.map_or(0, |code| code + 1)];
         let is_object = *known.get_or_insert_with(|| holds(&OBJECTS, view, row));
-        (!is_object).then(|| view.body(row).unwrap_or_default().into())
+        (!is_object).then(|| view.event_message(row).or(view.body(row)).unwrap_or_default().into())
     }
 }
 

@@ -5,7 +5,7 @@ use super::durations::duration_of;
 use super::every_value::ValueSearch;
 use super::failure::FailureReader;
 use super::id_values::id_of;
-use super::texts::{some_text, some_text_of_body};
+use super::texts::{main_text, some_text, some_text_of_body};
 use super::value_set::ValueSet;
 use super::value_test::{is_plain, owned_value_holds, text_matches, value_holds};
 use super::within::{WithinReader, places_of};
@@ -26,7 +26,7 @@ pub fn holds(predicate: &Predicate, view: &RecordsView<'_>, row: usize) -> bool 
         Predicate::Not(inner) => !holds(inner, view, row),
         Predicate::Signal(signal) => view.signal == *signal,
         Predicate::Text(TextTest::Regex(regex)) => {
-            view.body(row).or_else(|| view.name(row)).is_some_and(|text| regex.is_match(text))
+            main_text(view, row).is_some_and(|text| regex.is_match(text))
                 || view.inner_message(row).is_some_and(|message| regex.is_match(&message))
                 || view.app_line(row).is_some_and(|line| regex.is_match(line))
                 || view
@@ -112,9 +112,10 @@ pub(super) fn field_holds(
         }
         Field::Body => view.body(row).is_some_and(|body| body_holds(test, body)),
         Field::Message => {
-            view.body(row).is_some_and(|body| body_holds(test, body))
+            view.event_message(row).or(view.body(row)).is_some_and(|text| body_holds(test, text))
                 || view.inner_message(row).is_some_and(|message| body_holds(test, &message))
         }
+        Field::EventMessage => text_field_holds(test, view.event_message(row)),
         Field::AppLine => text_field_holds(test, view.app_line(row)),
         Field::LineForm => view.line_form(row).is_some_and(|form| form_holds(test, form)),
         Field::SeverityText => text_field_holds(test, view.severity_text(row)),

@@ -315,6 +315,10 @@ fn add_places<'v, 'a>(
         }
         Field::Body => places.extend(plain(column::BODY)),
         Field::Message => places.push(FacetColumn::Row(view, RecordsView::message)),
+        Field::EventMessage => {
+            let read = FacetColumn::Row(view, |view, row| view.event_message(row).map(Into::into));
+            places.extend(view.has_event_messages().then_some(read));
+        }
         Field::AppLine => places.extend(plain(column::APP_LINE)),
         Field::Duration => {
             let durations = Some(DurationReader::new(view)).filter(DurationReader::may_have_values);

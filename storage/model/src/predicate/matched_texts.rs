@@ -127,6 +127,11 @@ pub(super) fn for_each_tested_text(
                 });
 
                 // A test of the body or of the message reads both.
+                if *field == Field::Body
+                    && let Some(message) = view.event_message(row as usize)
+                {
+                    visit(row, message);
+                }
                 if matches!(field, Field::Body | Field::Message)
                     && let Some(message) = view.inner_message(row as usize)
                 {

@@ -354,7 +354,10 @@ impl Predicate {
                 test,
                 Predicate::Text(_)
                     | Predicate::AnyValue(_)
-                    | Predicate::Field { field: Field::Body | Field::Message | Field::AppLine, .. }
+                    | Predicate::Field {
+                        field: Field::Body | Field::Message | Field::EventMessage | Field::AppLine,
+                        ..
+                    }
             )
         })
     }
@@ -441,6 +444,8 @@ pub enum Field {
     Body,
     /// The [message](crate::message) of a log. A test also passes if the body passes it.
     Message,
+    /// The [event message](crate::message) of a log without a body.
+    EventMessage,
     /// The column [`column::APP_LINE`].
     AppLine,
     /// The [form](crate::line_forms) of a line. A test passes if one of its words does.

@@ -105,6 +105,7 @@ impl<'v, 'a> FieldReader<'v, 'a> {
             Field::Signal => text(Some(view.signal.of_record())),
             Field::OfPlainLog(field) => self.value(field, row).filter(|_| is_plain_log(view, row)),
             Field::Body => text(view.body(row)),
+            Field::EventMessage => text(view.event_message(row)),
             Field::AppLine => text(view.app_line(row)),
             Field::LineForm => text(view.line_form(row)),
             Field::SeverityText => text(view.severity_text(row)),

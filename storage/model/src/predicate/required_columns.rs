@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use super::facet::deciding;
 use super::failure::FailedResponse;
 use super::within::places_of;
-use super::{Facet, Field, IdKind, IdTest, Predicate, TextTest};
-use crate::conventions::{EXCEPTION_KEYS, EXCEPTION_MESSAGE, keys_for_durations};
+use super::{Comparison, Facet, Field, FieldTest, IdKind, IdTest, Predicate, TextTest};
+use crate::conventions::{EXCEPTION_KEYS, keys_for_durations};
 use crate::field_stats::FieldCounts;
 use crate::labels::{Derived, label_keys, target_keys};
+use crate::message::EVENT_MESSAGE_KEY;
 use crate::{
     IdField, IdTerm, ORIGINAL_KEY, Signal, Within, attribute_key, column, is_object_of,
     is_text_attribute,
@@ -240,7 +241,8 @@ impl RequiredColumns {
             }
             Predicate::Not(inner) => self.add_predicate(inner),
             Predicate::Text(TextTest::Regex(_)) => {
-                self.add(&[column::BODY, column::APP_LINE, column::NAME]);
+                self.add(&[column::APP_LINE, column::NAME]);
+                self.add_field(&Field::Message);
                 self.add_attributes(&[ORIGINAL_KEY.to_owned()]);
             }
             Predicate::Text(_) => {
@@ -260,6 +262,11 @@ impl RequiredColumns {
                 self.add(&super::every_value::COLUMNS);
                 self.every_attribute = true;
             }
+            // The words of a body include those of its message.
+            Predicate::Field {
+                field: Field::Body,
+                test: FieldTest::Text(_) | FieldTest::Compare(Comparison::Equal, _),
+            } => self.add_field(&Field::Message),
             Predicate::Field { field, .. } => self.add_field(field),
             Predicate::Id(IdTest { kind, .. }) | Predicate::HasId(kind) => self.add(match kind {
                 IdKind::Any => {
@@ -292,9 +299,9 @@ impl RequiredColumns {
             Field::Service => self.add(&[column::SERVICE_NAME]),
             Field::Severity => self.add(&[column::SEVERITY_NUMBER, column::SEVERITY_TEXT]),
             Field::Body => self.add(&[column::BODY]),
-            Field::Message => {
+            Field::Message | Field::EventMessage => {
                 self.add(&[column::BODY, column::EVENT_NAME]);
-                let key = EXCEPTION_MESSAGE.standard[0].to_owned();
+                let key = EVENT_MESSAGE_KEY.to_owned();
                 self.add_for_logs(|columns| columns.add_attributes(&[key]));
             }
             Field::AppLine => self.add(&[column::APP_LINE]),

@@ -14,7 +14,7 @@ use super::failure::FailureReader;
 use super::id_set::IdSet;
 use super::number_test::passing_numbers;
 use super::required_terms::RequiredTerms;
-use super::texts::{searched_message, some_decoded_body, some_text, some_text_of_body};
+use super::texts::{main_text, searched_message, some_decoded_body, some_text, some_text_of_body};
 use super::value_set::ValueSet;
 use super::value_test::text_matches;
 use super::within::{WithinReader, places_of};
@@ -96,7 +96,7 @@ impl Selection<'_, '_> {
             Predicate::Field {
                 field: Field::Body,
                 test: FieldTest::Text(test @ (TextTest::Word(word) | TextTest::Prefix(word))),
-            } if rows.len() > view.len() / 4 => {
+            } if rows.len() > view.len() / 4 && !view.has_event_messages() => {
                 match bodies_with(view, word, matches!(test, TextTest::Word(_))) {
                     Some(found) if !view.has_inner_messages() => {
                         self.retain(rows, |row| found[row])
@@ -128,11 +128,7 @@ impl Selection<'_, '_> {
                     && !may_have_lines(view)
                     && !view.has_inner_messages() =>
             {
-                self.retain(rows, |row| {
-                    view.body(row)
-                        .or_else(|| view.name(row))
-                        .is_some_and(|text| regex.is_match(text))
-                })
+                self.retain(rows, |row| main_text(view, row).is_some_and(|it| regex.is_match(it)))
             }
             Predicate::AnyValue(test) => {
                 let mut search = ValueSearch::new(view);

@@ -59,6 +59,15 @@ pub fn for_each_indexed_text(
     });
 }
 
+/// The body or the event message of a log, or the name of a span.
+#[inline]
+pub(super) fn main_text<'a>(view: &RecordsView<'a>, row: usize) -> Option<&'a str> {
+    match view.body(row) {
+        body @ (None | Some("")) => view.event_message(row).or(body).or_else(|| view.name(row)),
+        body => body,
+    }
+}
+
 /// The message of a log, if it may have words that its body lacks.
 pub(super) fn searched_message<'a>(view: &RecordsView<'a>, row: usize) -> Option<Cow<'a, str>> {
     let place = view.message_place(row).filter(|place| *place != message::WHOLE_BODY)?;
@@ -160,7 +169,7 @@ pub(super) fn some_text_of_body(
     row: usize,
     is_wanted: impl Fn(&str) -> bool,
 ) -> bool {
-    view.body(row).is_some_and(&is_wanted)
+    view.event_message(row).or(view.body(row)).is_some_and(&is_wanted)
         || searched_message(view, row).is_some_and(|message| is_wanted(&message))
 }
 

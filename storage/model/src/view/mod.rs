@@ -12,6 +12,7 @@ pub use self::columns::AttributeValues;
 pub use self::columns::{AttributeColumn, DictionaryView};
 pub use self::reader::RecordReader;
 use self::typed_columns::{GeneralColumn, ViewColumns};
+use super::column;
 use super::ids::{SpanId, TraceId};
 use super::predicate::attribute_of;
 use super::record::{RecordId, SpanKind, StatusCode};
@@ -313,16 +314,30 @@ impl<'a> RecordsView<'a> {
     /// The [message](crate::message) of a log.
     #[inline]
     pub fn message(&self, row: usize) -> Option<Cow<'a, str>> {
-        let body = self.body(row);
-        if self.signal == Signal::Logs && body.is_none_or(str::is_empty) {
-            let text = |key: &str| match attribute_of(key, self, row)? {
-                ColumnValue::Text(ValueKind::String, text) => Some(Cow::Borrowed(text)),
-                _ => None,
-            };
-            return crate::message::without_body(text, self.event_name(row))
-                .or(body.map(Cow::from));
+        match self.body(row) {
+            body @ (None | Some("")) => self.event_message(row).or(body).map(Cow::Borrowed),
+            Some(body) => Some(crate::message::of(body, self.message_place(row))),
         }
-        Some(crate::message::of(body?, self.message_place(row)))
+    }
+
+    /// The [event message](crate::message) of a log; none if it has a body.
+    #[inline]
+    pub(crate) fn event_message(&self, row: usize) -> Option<&'a str> {
+        if self.signal != Signal::Logs || self.body(row).is_some_and(|body| !body.is_empty()) {
+            return None;
+        }
+        let text = |key: &str| match attribute_of(key, self, row)? {
+            ColumnValue::Text(ValueKind::String, text) => Some(text),
+            _ => None,
+        };
+        crate::message::without_body(text, self.event_name(row))
+    }
+
+    /// Whether some row has an [event message](Self::event_message).
+    pub(crate) fn has_event_messages(&self) -> bool {
+        let may_have = self.array(column::EVENT_NAME).is_some_and(|it| it.null_count() < it.len())
+            || self.has_attribute(crate::message::EVENT_MESSAGE_KEY);
+        may_have && (0..self.len()).any(|row| self.event_message(row).is_some())
     }
 
     /// The message that ingest has found within the body; none if it is the whole body.

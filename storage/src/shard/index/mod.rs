@@ -422,7 +422,14 @@ impl ShardIndex {
             }
             FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text, words),
             FieldTest::Regex(regex)
-                if matches!(field, Field::Body | Field::Message | Field::AppLine | Field::Name) =>
+                if matches!(
+                    field,
+                    Field::Body
+                        | Field::Message
+                        | Field::EventMessage
+                        | Field::AppLine
+                        | Field::Name
+                ) =>
             {
                 return self.narrow_text(&TextTest::Regex(regex.clone()), words);
             }
@@ -443,7 +450,9 @@ impl ShardIndex {
             Field::Resource(keys) if !self.some_resource_passes(keys, test) => {
                 Ok(Candidates::none())
             }
-            Field::Body | Field::Message => self.narrow_text(&phrase_of(literal), words),
+            Field::Body | Field::Message | Field::EventMessage => {
+                self.narrow_text(&phrase_of(literal), words)
+            }
             Field::Within(Within::Members, keys) if self.some_resource_has_member(keys, test) => {
                 Ok(Candidates::All)
             }

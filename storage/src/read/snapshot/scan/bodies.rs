@@ -4,7 +4,7 @@
 //! index knows the pages in which a row has a frequent word only beside its body. In all other
 //! pages, a row without the word in its body does not match.
 
-use crate::model::RecordsView;
+use crate::model::{RecordsView, column};
 use crate::predicate::{
     Field, FieldTest, Predicate, RequiredColumns, TextTest, matching_among, without,
 };
@@ -48,7 +48,7 @@ impl BodyTest {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<BodyMatches>, ShardError> {
         let (mut matching, mut undecided) = (RowRanges::default(), RowRanges::default());
-        let (columns, mut goes_on) = (RequiredColumns::of(&self.whole), true);
+        let (columns, mut goes_on) = (RequiredColumns::default().with(&[column::BODY]), true);
         read(reader, rows, Projection::Columns(&columns), &mut |view, numbers| {
             let Some(found) = self.run_on(view, numbers, cancelled) else {
                 goes_on = false;

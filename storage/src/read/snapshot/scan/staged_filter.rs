@@ -260,6 +260,7 @@ fn weight(condition: &Predicate) -> u8 {
                 Field::Time | Field::Duration => 5,
                 Field::Body
                 | Field::Message
+                | Field::EventMessage
                 | Field::AppLine
                 | Field::StatusMessage
                 | Field::Derived(_)
