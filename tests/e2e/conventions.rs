@@ -111,6 +111,7 @@ own unit. A number without any unit is no duration; `attr.duration` reads it.
 ## Old and current keys
 
 A query for one key of a line also finds the others. `attr.exact.` before a key leaves them out.
+TraceQL and LogQL compare exact keys, as Tempo and Loki do.
 
 ";
     page.extend(table::SAME_ATTRIBUTE.map(|keys| list_item(&listed(keys))));

@@ -225,6 +225,13 @@ fn a_parameter_that_would_change_the_answer_is_read_or_refused() {
         (format!("/tempo/api/v2/{trace}?span_pruning_min_spans=2"), "span_pruning_min_spans"),
         ("/tempo/api/search?service.name=web".to_owned(), "service.name"),
         ("/loki/api/v1/query_range?query={}&shards=0_of_2".to_owned(), "shards"),
+        (format!("/tempo/api/{trace}?start=x"), "start"),
+        (format!("/tempo/api/v2/{trace}?start=2&end=1"), "start"),
+        (format!("/tempo/api/v2/{trace}?mode=blocks"), "mode"),
+        ("/tempo/api/v2/search/tags?q={event:timeSinceStart>1s}".to_owned(), "timeSinceStart"),
+        (format!("/jaeger/api/{trace}?start=x"), "start"),
+        ("/loki/api/v1/series?shards=0_of_2".to_owned(), "shards"),
+        ("/loki/api/v1/tail?query={}&regexp=a".to_owned(), "regexp"),
         ("/loki/api/v1/index/volume?query={}&aggregateBy=label".to_owned(), "aggregateBy"),
         (format!("/jaeger/api/{trace}?raw=true"), "raw"),
         (format!("/jaeger/api/v3/{trace}?rawTraces=true"), "raw_traces"),
@@ -237,11 +244,19 @@ fn a_parameter_that_would_change_the_answer_is_read_or_refused() {
     let get = |path: &str| ask(&server.url(), path).expect(200);
     let whole = get(&format!("/tempo/api/v2/{trace}"));
     assert_eq!(get(&format!("/tempo/api/v2/{trace}?span_pruning=true&q={{}}")), whole);
+    assert_eq!(get(&format!("/tempo/api/v2/{trace}?start=@0&end=@20&mode=all")), whole);
     get(&format!("/jaeger/api/{trace}?raw=false"));
+    get("/jaeger/api/traces?service=web&lookback=1h");
+    get("/tempo/api/v2/search/tags?q={bad");
     assert_ne!(get("/tempo/api/search?q={}")["traces"], json!([]));
     assert_eq!(get("/tempo/api/search?q={}&since=1h")["traces"], json!([]));
     let names = get("/tempo/api/v2/search/tags?scope=resource&limit=1");
     assert_eq!(names["scopes"][0]["tags"], json!(["service.name"]));
+
+    let rates = "/tempo/api/metrics/query_range?q={}|rate()by(name)&start=@0&end=@20";
+    let [all, first] = [0, 1].map(|max| get(&format!("{rates}&maxSeries={max}")));
+    assert_eq!([&all["status"], &first["status"]], [&json!(null), &json!("PARTIAL")]);
+    assert_eq!(first["series"], json!([all["series"][0]]));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use needle_query::model::UnixNanos;
 use needle_query::{PeerNaming, Query, ServicesRequest, TraceView, quoted_text};
 use serde_json::{Value, json};
 
-use self::search::{OLD, V3, traces};
+use self::search::{OLD, V3, point, traces};
 use super::foreign::{Answer, Call, ForeignApi, otlp};
 use super::v1::response;
 use crate::error::ApiError;
@@ -133,6 +133,10 @@ fn refuse_raw(call: &Call) -> Result<(), ApiError> {
 
 async fn trace(call: Call, is_v3: bool) -> Answer {
     refuse_raw(&call)?;
+    // The times only help a storage to find the trace (`GetTraceRequest` in jaeger-idl).
+    for name in if is_v3 { ["start_time", "end_time"] } else { ["start", "end"] } {
+        point(&call, name)?;
+    }
     let view = call.trace(call.required("id")?).await?;
     shown(vec![view], Vec::new(), is_v3).await
 }

@@ -14,7 +14,8 @@ const LOOKBACK_NS: u64 = 2 * 86_400_000_000_000;
 /// Journeys that are stitched at the same time.
 const JOURNEYS_AT_ONCE: usize = 4;
 
-/// The names of the parameters in one version of the API.
+/// The names of the parameters in one version of the API. Jaeger's search ignores `lookback`, which
+/// its UI sends, `offset` and `spanKind` (`parseTraceQueryParams` in its `query_parser.go`).
 pub(super) struct Names {
     service: &'static str,
     operation: &'static str,
@@ -90,7 +91,7 @@ pub(super) async fn traces(
 }
 
 /// Microseconds since 1970, or RFC 3339.
-fn point(call: &Call, name: &'static str) -> Result<Option<UnixNanos>, ApiError> {
+pub(super) fn point(call: &Call, name: &'static str) -> Result<Option<UnixNanos>, ApiError> {
     let read = |text: &str| match text.parse::<u64>() {
         Ok(micros) => Ok(UnixNanos(micros.saturating_mul(1_000))),
         Err(_) => needle_api::time::parse(text)

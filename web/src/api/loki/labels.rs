@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use needle_query::{Labels, LogQl, SERVICE_LABEL, Scope, label_name};
 use serde_json::json;
 
-use super::queries::{matrix, series as samples, vector};
+use super::queries::{matrix, refuse_shards, series as samples, vector};
 use super::{parsed, success};
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::parameters::names as listed;
@@ -69,7 +69,10 @@ pub(super) async fn values(call: Call) -> Answer {
     Ok(success(found.warnings, || values).await)
 }
 
+/// Loki reads `shards` here (`ParseSeriesQuery` in its `pkg/loghttp`). It reads no `limit` for
+/// series, labels or patterns.
 pub(super) async fn series(call: Call) -> Answer {
+    refuse_shards(&call)?;
     let mut selectors = Vec::from_iter(call.all("match[]").chain(call.all("match")).map(Some));
     selectors.resize(selectors.len().max(1), None);
     let (mut streams, mut warnings) = (BTreeSet::new(), Vec::new());

@@ -95,7 +95,7 @@ pub(super) async fn instant(call: Call) -> Answer {
 }
 
 /// A client that asks for each share of the streams would add up several whole answers.
-fn refuse_shards(call: &Call) -> Result<(), ApiError> {
+pub(super) fn refuse_shards(call: &Call) -> Result<(), ApiError> {
     call.refuse(&["shards"], "send one query for all streams")
 }
 

@@ -42,6 +42,10 @@ struct Tail {
 }
 
 pub(super) async fn tail(mut call: Call) -> Answer {
+    // No other route of version 1 reads it (`ParseTailQuery` in Loki's `pkg/loghttp`).
+    if call.get("regexp").is_some() {
+        return Err(call.invalid("regexp", "it is not supported: write `|~` in `query`"));
+    }
     let query = parsed(&call, Some(call.required("query")?)).await?;
     let keys = call.engine.recent_keys(&call.tenant).await?;
     let (query, plan) = call.translate(move || query.lines(&keys)).await?;

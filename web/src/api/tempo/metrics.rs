@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use super::exemplars::ExemplarSearch;
 use super::{jobs, key_value, parsed, tags};
 use crate::api::foreign::{Answer, Call, range_of};
+use crate::api::v1::parameters::number;
 use crate::api::v1::response;
 use crate::error::ApiError;
 
@@ -117,7 +118,14 @@ pub(super) async fn range(call: Call) -> Answer {
     if end - start == times.step_ns {
         (times.first_ns, times.count) = (end, 1);
     }
-    let (all, warnings) = series(&call, times).await?;
+    let series_max = number("maxSeries", call.get("maxSeries").map(str::to_owned), usize::MAX)?;
+    let (mut all, mut warnings) = series(&call, times).await?;
+
+    // 0 means no limit (`NewQueryRange` in Tempo's `modules/frontend/combiner`).
+    if let Some(max) = series_max.filter(|max| (1..all.len()).contains(max)) {
+        warnings.push(format!("these are {max} of {} series: raise `maxSeries`", all.len()));
+        all.truncate(max);
+    }
     let answer = move || RangeAnswer {
         series: all.into_iter().map(with_samples).collect(),
         metrics: jobs(&warnings),

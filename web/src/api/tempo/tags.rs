@@ -29,7 +29,8 @@ const OWN_FIELDS: [&str; 6] = [
     "scope.version",
 ];
 
-/// Grafana's editor asks while the query is being typed.
+/// Grafana's editor asks while the query is being typed. Tempo also ignores what is invalid here,
+/// such as `parent.` (`ExtractConditionGroups` in its `pkg/traceql`).
 async fn filter(call: &Call) -> Result<TraceQl, ApiError> {
     let text = call.get("q").or(call.get("query")).unwrap_or_default().to_owned();
     call.translate(move || TraceQl::parse_unfinished(&text)).await

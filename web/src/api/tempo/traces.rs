@@ -28,6 +28,7 @@ struct TraceResponse {
 
 pub(super) async fn trace(call: Call, is_wrapped: bool) -> Answer {
     refuse_selection(&call)?;
+    check_blocks(&call)?;
     let id = call.required("id")?;
     let view = call.trace(id).await?;
     let (is_partial, message) = (!view.warnings.is_empty(), view.warnings.join("; "));
@@ -71,6 +72,21 @@ fn refuse_selection(call: &Call) -> Result<(), ApiError> {
     let options =
         ["span_pruning_group_by", "span_pruning_min_spans", "span_pruning_max_parent_depth"];
     call.refuse(&options, "leave it out to get each span")
+}
+
+/// Checks the parameters that choose the blocks of Tempo (`ParseTraceByIDRequest` in its
+/// `pkg/api/http.go`). `start` and `end` only save work there, and select no spans.
+fn check_blocks(call: &Call) -> Result<(), ApiError> {
+    const INSTEAD: &str = "leave it out to search all records";
+    if let (Some(start), Some(end)) = (call.time_ns("start")?, call.time_ns("end")?)
+        && start > end
+    {
+        return Err(call.invalid("start", "it is after `end`: swap the two"));
+    }
+    if call.get("mode") != Some("all") {
+        call.refuse(&["mode"], INSTEAD)?;
+    }
+    call.refuse(&["blockStart", "blockEnd", "blocks"], INSTEAD)
 }
 
 /// Unlike OTLP, the JSON of protobuf has ids in base64 and the values of enums by name.
