@@ -186,6 +186,53 @@ fn answers_without_pages_say_what_they_leave_out() {
 }
 
 #[test]
+fn lists_of_long_values_end_by_bytes_and_say_so() {
+    let server = Server::start_with(&[LIMIT]);
+    for n in 1..=24_u64 {
+        let prompt = format!("{n}{}", "x".repeat(LARGE_BYTES));
+        let span = json!({"traceId": format!("{n:032x}"), "spanId": format!("{n:016x}"),
+            "name": "chat", "startTimeUnixNano": "1767323045000000000",
+            "endTimeUnixNano": "1767323046000000000",
+            "attributes": [{"key": "prompt", "value": {"stringValue": prompt}}]});
+        let traces = json!({"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]});
+        server.post("/v1/traces", "application/json", traces.to_string()).expect(200);
+        if n % 6 == 0 {
+            server.flush();
+        }
+    }
+    let values = pages(&server, "/api/v1/fields/prompt/values", &[]);
+    let listed = items(&values, "values").len() as u64;
+    assert!(listed > 0 && values[0]["exact"] == false && values[0]["other"] == 24 - listed);
+
+    let is_partial = |answer: &Value| answer["metrics"]["totalJobs"] == 2;
+    let search = |q| server.get("/tempo/api/search", &[("q", q), ("limit", "24")]).expect(200);
+    assert!(is_partial(&search("{} | select(span.prompt)")));
+    assert!(!is_partial(&search("{}")));
+    let tag = pages(&server, "/tempo/api/v2/search/tag/span.prompt/values", &[]);
+    assert!(is_partial(&tag[0]) && !items(&tag, "tagValues").is_empty());
+}
+
+#[test]
+fn steps_parse_the_first_few_of_many_large_lines_in_one_second() {
+    let server = Server::start_with(&[LIMIT]);
+    for n in 0..RECORDS {
+        server.send_lines(&[json!({"time": 1_767_323_045, "service": "big", "n": n,
+            "msg": format!("line {n}"), "dump": "x".repeat(LARGE_BYTES)})]);
+        if n % 10 == 9 {
+            server.flush();
+        }
+    }
+    let query = r#"{service_name="big"} | json | line_format "{{.msg}}""#;
+    let range = [("start", "2026-01-01T00:00:00Z"), ("end", "2026-01-03T00:00:00Z")];
+    let parameters = [&range[..], &[("query", query), ("limit", "2")]].concat();
+    let answer = server.get("/loki/api/v1/query_range", &parameters).expect(200);
+    let lines = items(answer["data"]["result"].as_array().unwrap(), "values");
+    let mut lines = Vec::from_iter(lines.iter().map(|entry| entry[1].as_str().unwrap()));
+    lines.sort_unstable();
+    assert_eq!(lines, ["line 58", "line 59"]);
+}
+
+#[test]
 #[ignore = "needs Linux"]
 fn a_record_of_the_largest_size_comes_back_within_the_memory_limit() {
     let server = Server::start_with(&["--memory-limit=512MiB"]);

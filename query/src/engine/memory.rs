@@ -100,6 +100,9 @@ impl QueryMemory {
     /// Holds the memory of a page. Its records count in full. What it needs beside them is an
     /// estimate, so that a page of one very large record still has an answer.
     pub(super) fn hold_page(&self, page: PageCharge) -> bool {
+        if page.scanning_bytes > 0 {
+            return self.hold_about(Held::Work, page.scanning_bytes);
+        }
         let reading = page.record_bytes + page.reading_bytes;
         self.hold_about(Held::Answer, reading.max(page.expected_bytes * PAGE_COPIES))
             && self.hold(Held::Answer, page.record_bytes)

@@ -1,7 +1,10 @@
 //! Finds a page of the records of a query.
 
+use std::sync::Arc;
+
 use needle_sql::steps::RecordPage;
 use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::predicate::Predicate;
 use needle_storage::{DerivedRow, Search};
 
 use super::selection::Selection;
@@ -17,6 +20,10 @@ const FIRST_SLICE_NS: u64 = 1_000_000_000;
 const SLICE_GROWTH: u64 = 8;
 /// A page whose rows do not fit into memory is tried again with this fraction of them.
 const ROWS_REDUCTION: usize = 8;
+/// If a slice does not fit, the steps run on this fraction of a page of records at a time, and on
+/// at most so many.
+const GROUPS_PER_PAGE: usize = 4;
+const GROUP_RECORDS_MAX: usize = 4_096;
 
 /// A position in the order of records.
 type Place = (UnixNanos, RecordId);
@@ -93,8 +100,11 @@ impl Selection {
 
     /// Whether fewer rows may need less memory, while waiting would not give the query more.
     fn needs_fewer_rows(&self) -> bool {
-        self.query.sets_fields()
-            && self.context.memory.as_ref().is_none_or(|memory| !memory.can_wait_for_more())
+        self.query.sets_fields() && !self.can_wait_for_memory()
+    }
+
+    fn can_wait_for_memory(&self) -> bool {
+        self.context.memory.as_ref().is_some_and(|memory| memory.can_wait_for_more())
     }
 
     /// The first `count` rows after the cursor of a request.
@@ -190,12 +200,44 @@ impl Selection {
                 None if next.more && !is_readable => true,
                 None => break,
             };
-            let page = RecordPage::First { limit: limit - rows.len(), ascending, after };
-            rows.extend(slice.collect(page)?);
+            let limit = limit - rows.len();
+            rows.extend(match slice.collect(RecordPage::First { limit, ascending, after }) {
+                Err(QueryError::TooLarge(_)) if !self.can_wait_for_memory() => {
+                    slice.rows_by_groups(after, ascending, limit)?
+                }
+                found => found?,
+            });
             if is_last {
                 break;
             }
             length_ns = length_ns.saturating_mul(SLICE_GROWTH);
+        }
+        Ok(rows)
+    }
+
+    /// Runs the steps on the next few matches, until they have made enough rows.
+    fn rows_by_groups(
+        &self,
+        after: Option<Place>,
+        ascending: bool,
+        limit: usize,
+    ) -> Result<Vec<DerivedRow>, QueryError> {
+        let snapshot = &self.context.snapshot;
+        let snapshot = snapshot.with_smaller_pages(snapshot.page_bytes_max() / GROUPS_PER_PAGE);
+        let (predicate, start, end) = (self.filter.clone(), self.start, self.end);
+        let mut rest = Search { predicate, start, end, ascending, after, limit: GROUP_RECORDS_MAX };
+        let (mut group, mut rows, mut has_more) = (self.clone(), Vec::new(), true);
+        while has_more && rows.len() < limit {
+            let next = snapshot.search(&rest, &self.context.cancelled())?;
+            self.context.report.add_failures(next.coverage.failures);
+            let records = next.records.into_iter();
+            let ids = Vec::from_iter(records.map(|it| (it.common().record_id, it.common().time)));
+            let Some(&(id, time)) = ids.last() else { break };
+            (rest.after, has_more) = (Some((time, id)), next.more);
+            let among = Predicate::Among(Arc::new(ids.into_iter().collect()));
+            group.filter = Predicate::And(vec![self.filter.clone(), among]);
+            let page = RecordPage::First { limit: limit - rows.len(), ascending, after };
+            rows.extend(group.collect(page)?);
         }
         Ok(rows)
     }

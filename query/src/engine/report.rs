@@ -8,6 +8,7 @@ use needle_storage::model::UnixNanos;
 use needle_storage::{Coverage, ReadError};
 use parking_lot::Mutex;
 
+use super::memory::PAGE_COPIES;
 use crate::error::QueryError;
 use crate::output::table::Table;
 use crate::response::{
@@ -166,6 +167,17 @@ impl Answer for Table {
     }
 }
 
+impl Answer for FieldValuesAnswer {
+    fn annotations(&mut self) -> Annotations<'_> {
+        let Self { notes, remarks, completeness, .. } = self;
+        Annotations { notes, remarks, completeness }
+    }
+
+    fn response_bytes(&self) -> usize {
+        PAGE_COPIES * self.values.iter().map(|it| it.value.len()).sum::<usize>()
+    }
+}
+
 macro_rules! answers {
     ($($answer:ty),*) => {$(
         impl Answer for $answer {
@@ -177,6 +189,6 @@ macro_rules! answers {
     )*};
 }
 
-answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer, FieldValuesAnswer);
+answers!(SearchAnswer, CountAnswer, HistogramAnswer, FieldsAnswer);
 answers!(FacetsAnswer, PatternsAnswer, CompareAnswer, LatencyAnswer, GraphAnswer, TimeSpentAnswer);
 answers!(JourneysAnswer, JourneyCounts, ServicesAnswer, WhyAnswer, ErrorsAnswer, CallsAnswer);

@@ -174,20 +174,20 @@ impl TraceQl {
     }
 
     /// The values in such a table, the most frequent first.
-    pub fn values(
-        table: &dyn ResultTable,
-        keys: &KnownKeys,
-        attribute: &SpanAttribute,
-    ) -> Vec<Value> {
+    pub fn values<'a>(
+        table: &'a dyn ResultTable,
+        keys: &'a KnownKeys,
+        attribute: &'a SpanAttribute,
+    ) -> impl Iterator<Item = Value> + 'a {
         let present = table.rows().filter(|row| row[0] != Cell::Null);
-        let value = |row: Vec<Cell<'_>>| match (&row[..], row[0].text()) {
+        let value = move |row: Vec<Cell<'_>>| match (&row[..], row[0].text()) {
             ([_, kind, _], Some(text)) if kind.text().is_some_and(|kind| kind != "text") => {
                 Value::from_json(&text).unwrap_or(Value::String(text))
             }
             ([_, _, _], Some(text)) => Value::String(text),
             _ => metrics::typed(attribute, &row[0], keys),
         };
-        present.map(value).collect()
+        present.map(value)
     }
 
     /// The query for the table of its samples, which [`TraceQl::series`] reads. A comparison has

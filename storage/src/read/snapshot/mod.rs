@@ -431,7 +431,7 @@ impl Snapshot {
         histogram: &Histogram,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<HistogramCounts, ReadError> {
-        let mut bars = HistogramCollector::new(histogram);
+        let mut bars = HistogramCollector::new(histogram, self.cache.page_bytes_max / 2);
         let question = bars.question();
         let sharing = Sharing::new(histogram, HistogramCollector::add_remote);
         let target = (&mut bars, histogram.is_shared().then_some(&sharing));

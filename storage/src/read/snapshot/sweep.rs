@@ -10,6 +10,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
 
 use super::scan::batch::{Batch, Selection};
+use super::scan::large_pages::read_ahead;
 use super::scan::recording::Recording;
 use super::scan::segments::Candidates;
 use super::scan::source::Source;
@@ -274,7 +275,7 @@ impl Snapshot {
                 live(&batch, &self.hidden, scan.predicate, cancelled, sink)
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
-            Source::Segment(segment) => scan.shard(&self.cache, &segment.meta, sink, cancelled),
+            Source::Segment(segment) => scan.shard(self, &segment.meta, sink, cancelled),
         }
     }
 
@@ -478,7 +479,7 @@ impl Snapshot {
         let empty = total.empty_part();
         let prepare = |job: usize, has_ended: &dyn Fn() -> bool| {
             let mut part = empty.clone();
-            let outcome = read_part(&sources[rest[job]], &mut part, has_ended);
+            let outcome = read_ahead(|| read_part(&sources[rest[job]], &mut part, has_ended))?;
             T::bytes_of(&part).map(|bytes| ((part, outcome), bytes))
         };
         scan_threads::in_order(rest.len(), cancelled, &prepare, &mut |job, prepared| {

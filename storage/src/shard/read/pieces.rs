@@ -5,7 +5,8 @@
 
 use arrow::datatypes::DataType;
 
-use super::ShardReader;
+use super::{Projection, ShardReader};
+use crate::predicate::RequiredColumns;
 use crate::shard::row_ranges::RowRanges;
 
 /// The pages of a piece have at most so many bytes together, unless it has only one.
@@ -32,8 +33,7 @@ impl ShardReader {
     /// The pieces of some rows, in row order.
     pub(crate) fn pieces(&self, rows: &RowRanges) -> Vec<RowPiece> {
         let mut pieces: Vec<RowPiece> = Vec::new();
-        let sizes = self.page_bytes.get_or_init(|| self.measure_pages());
-        for (page, bytes) in self.pages.iter().zip(sizes) {
+        for (page, bytes) in self.pages.iter().zip(self.whole_page_bytes()) {
             let wanted = rows.within(page.rows.clone());
             if wanted.is_empty() {
                 continue;
@@ -49,9 +49,31 @@ impl ShardReader {
         pieces
     }
 
-    /// The size of each page after decoding. Columns of texts state it (Parquet's format,
+    /// The size of some columns in the largest page with one of some rows, if it is above a bound.
+    pub(crate) fn large_page_bytes(
+        &self,
+        rows: &RowRanges,
+        columns: impl FnOnce() -> RequiredColumns,
+        bytes_min: usize,
+    ) -> Option<usize> {
+        let largest = |sizes: &[usize]| {
+            let large = self.pages.iter().zip(sizes).filter(|(_, bytes)| **bytes > bytes_min);
+            let wanted = large.filter(|(page, _)| !rows.within(page.rows.clone()).is_empty());
+            wanted.map(|(_, bytes)| *bytes).max()
+        };
+        largest(self.whole_page_bytes())?;
+        let columns = columns().of_signal(self.meta.signal);
+        let fields = self.wanted_fields(Projection::Columns(&columns)).fields;
+        largest(&self.measure_pages(|field| fields.contains(&field)))
+    }
+
+    fn whole_page_bytes(&self) -> &[usize] {
+        self.page_bytes.get_or_init(|| self.measure_pages(|_| true))
+    }
+
+    /// The size of some fields in each page after decoding. Columns of texts state it (Parquet's
     /// `OffsetIndex.unencoded_byte_array_data_bytes`). The pages of the others have equal sizes.
-    fn measure_pages(&self) -> Vec<usize> {
+    fn measure_pages(&self, is_wanted: impl Fn(usize) -> bool) -> Vec<usize> {
         let (metadata, schema) = (self.parquet.metadata(), self.parquet.parquet_schema());
         let mut sizes = vec![0_usize; self.pages.len()];
         let mut first_row = 0_i64;
@@ -59,7 +81,11 @@ impl ShardReader {
             metadata.row_groups().iter().zip(metadata.offset_index().into_iter().flatten())
         {
             for (column, (chunk, index)) in group.columns().iter().zip(indexes).enumerate() {
-                let field = self.parquet.schema().field(schema.get_column_root_idx(column));
+                let field = schema.get_column_root_idx(column);
+                if !is_wanted(field) {
+                    continue;
+                }
+                let field = self.parquet.schema().field(field);
                 // The rows of a dictionary share their texts.
                 let is_shared = matches!(field.data_type(), DataType::Dictionary(..));
                 let bytes_max = if is_shared { chunk.uncompressed_size() } else { i64::MAX };

@@ -147,6 +147,12 @@ impl Call {
         completeness.reasons.clone()
     }
 
+    /// Marks the answer as partial, and returns the reason.
+    pub(in crate::api) fn partial_because(&self, reason: &str) -> String {
+        self.is_partial.store(true, Ordering::Relaxed);
+        reason.to_owned()
+    }
+
     /// The keys of the attributes in a time range.
     pub(in crate::api) async fn keys(&self, range: Range) -> Result<KnownKeys, ApiError> {
         Ok(self.engine.known_keys(&self.tenant, range).await?)

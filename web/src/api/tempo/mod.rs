@@ -38,6 +38,9 @@ pub(super) const API: ForeignApi = ForeignApi {
     refusal: plain_refusal,
 };
 
+/// A value of an answer is in memory as it was read, twice as JSON, and twice in the text of that.
+const VALUE_COPIES: usize = 6;
+
 async fn parsed(call: &Call) -> Result<TraceQl, ApiError> {
     let text = call.get("q").or(call.get("query")).unwrap_or_default().to_owned();
     call.translate(move || TraceQl::parse(&text)).await

@@ -5,13 +5,14 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use needle_query::model::{Span, SpanId, StatusCode, TraceId, Value};
+use needle_query::model::{SpanId, StatusCode, TraceId, Value};
 use needle_query::{AttributeScope, SpanAttribute, TraceDetail, TraceView};
 use serde_json::{Value as Json, json};
 
 use super::range;
-use super::span_sets::{Matches, SpanSet, SpanSets};
-use super::{jobs, key_value, parsed};
+use super::span_sets::{MatchedSpan, Matches, SpanSet, SpanSets};
+use super::{VALUE_COPIES, jobs, key_value, parsed};
+use crate::api::foreign::otlp::with_member;
 use crate::api::foreign::{Answer, Call};
 use crate::api::v1::response;
 use crate::error::ApiError;
@@ -32,7 +33,7 @@ pub(super) async fn search(call: Call) -> Answer {
         );
     }
     let (limit, per_set) = (call.limit("limit", TRACES)?, call.limit("spss", SPANS_PER_SET)?);
-    let (traces, mut warnings) =
+    let (traces, bytes, mut warnings) =
         SpanSets::of(&call, (&query, &keys), per_set).newest(limit).await?;
     let engine = call.engine.for_journey_list();
     let shown = |(id, matches): (TraceId, Matches)| {
@@ -50,8 +51,9 @@ pub(super) async fn search(call: Call) -> Answer {
     let mut found = Vec::from_iter(found.into_iter().flatten());
     warnings.extend(found.iter().any(|it| it.is_cut).then(|| "a trace lacks spans".to_owned()));
     found.sort_by_key(|trace| std::cmp::Reverse(trace.start_ns));
-    Ok(response::json(move || json!({"traces": described(found), "metrics": jobs(&warnings)}))
-        .await)
+    call.engine.hold_response(&call.tenant, VALUE_COPIES * bytes).await;
+    let answer = json!({"metrics": jobs(&warnings)});
+    Ok(response::json(move || with_member(answer, "traces", described(found).into())).await)
 }
 
 /// Without a query and a time range, Tempo reads each unknown parameter as a tag that spans must
@@ -113,19 +115,20 @@ impl Found {
             "serviceStats": BTreeMap::from_iter(stats),
         });
         let numbers = nested_sets(view);
-        let show = |span: &Span| {
+        let show = |span: MatchedSpan| {
             let own = json!({
-                "spanID": span.common.span_id.map(|id| id.to_string()),
+                "spanID": span.id.map(|id| id.to_string()),
                 "name": span.name,
-                "startTimeUnixNano": span.common.time.0.to_string(),
+                "startTimeUnixNano": span.start.0.to_string(),
                 "durationNanos": span.duration_ns.max(0).to_string(),
             });
-            (own, values_of(span, shown, span.common.span_id.and_then(|id| numbers.get(&id))))
+            let numbers = span.id.and_then(|id| numbers.get(&id));
+            (own, values_of(span, shown, numbers))
         };
         let sets = matches.into_values().map(|SpanSet { group, matched, spans }| SpanSet {
             group,
             matched,
-            spans: spans.iter().map(show).collect(),
+            spans: spans.into_iter().map(show).collect(),
         });
         Found { start_ns, summary, is_cut: view.is_cut, sets: sets.collect() }
     }
@@ -154,19 +157,19 @@ fn nested_sets(view: &TraceView) -> HashMap<SpanId, [i64; 3]> {
 
 /// The values that the query names, by their keys without the scope.
 fn values_of(
-    span: &Span,
+    span: MatchedSpan,
     shown: &[SpanAttribute],
     numbers: Option<&[i64; 3]>,
 ) -> Vec<(String, Value)> {
     let mut values: Vec<(String, Value)> = Vec::new();
-    for attribute in shown {
+    for (attribute, own) in shown.iter().zip(span.values) {
         let place = ["nestedSetParent", "nestedSetLeft", "nestedSetRight"]
             .iter()
             .position(|it| attribute.is(it));
         let value = match place.filter(|_| attribute.scope == AttributeScope::Intrinsic) {
-            Some(0) if span.parent_span_id.is_none() => Some(Value::Int(-1)),
+            Some(0) if span.is_root => Some(Value::Int(-1)),
             Some(place) => numbers.map(|numbers| Value::Int(numbers[place])),
-            None => attribute.of(span),
+            None => own,
         };
         let is_new = values.iter().all(|(key, _)| *key != attribute.key);
         values.extend(value.filter(|_| is_new).map(|value| (attribute.key.clone(), value)));
@@ -192,7 +195,7 @@ fn described(found: Vec<Found>) -> Vec<Json> {
             span["attributes"] = values.iter().map(pair).collect();
             span
         });
-        let mut set = json!({"spans": Vec::from_iter(spans), "matched": matched});
+        let mut set = with_member(json!({"matched": matched}), "spans", spans.collect());
         if !group.is_empty() {
             set["attributes"] = group.iter().map(pair).collect();
         }

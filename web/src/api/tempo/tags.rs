@@ -7,9 +7,10 @@ use needle_query::model::Value;
 use needle_query::{AttributeScope, Query, Scope, SpanAttribute, TraceQl};
 use serde_json::json;
 
-use super::range;
+use super::{VALUE_COPIES, jobs, range};
+use crate::api::foreign::otlp::with_member;
 use crate::api::foreign::{Answer, Call};
-use crate::api::v1::response;
+use crate::api::v1::response::{self, blocking};
 use crate::error::ApiError;
 
 const SCOPES: [(&str, AttributeScope); 5] = [
@@ -90,7 +91,22 @@ pub(super) async fn values(call: Call, has_types: bool) -> Answer {
     let (own_keys, own) = (keys.clone(), attribute.clone());
     let query = call.translate(move || query.values_query(&own_keys, &own)).await?;
     let table = call.table(query, range(&call)?).await?;
-    call.reasons(&table.completeness);
+    let mut warnings = call.reasons(&table.completeness);
+    let (bytes_max, own) = (call.engine.response_bytes_max() / VALUE_COPIES, attribute.clone());
+    let (values, bytes) = blocking(move || {
+        let (mut values, mut bytes) = (Vec::new(), 0);
+        for value in TraceQl::values(&table, &keys, &own).take(limit) {
+            bytes += value.size_bytes();
+            if bytes > bytes_max && !values.is_empty() {
+                break;
+            }
+            values.push(value);
+        }
+        (values, bytes)
+    })
+    .await;
+    warnings.extend((bytes > bytes_max).then(|| call.partial_because("the values are too large")));
+    call.engine.hold_response(&call.tenant, VALUE_COPIES * bytes).await;
     let answer = move || {
         let describe = |value: Value| {
             let kind = match value {
@@ -106,8 +122,9 @@ pub(super) async fn values(call: Call, has_types: bool) -> Answer {
                 json!(value.text())
             }
         };
-        let values = TraceQl::values(&table, &keys, &attribute).into_iter().take(limit);
-        json!({"tagValues": Vec::from_iter(values.map(describe))})
+        let answer =
+            if warnings.is_empty() { json!({}) } else { json!({"metrics": jobs(&warnings)}) };
+        with_member(answer, "tagValues", values.into_iter().map(describe).collect())
     };
     Ok(response::json(answer).await)
 }

@@ -128,6 +128,8 @@ impl IntegerStats {
 const GROUPS_BYTES_MAX: usize = if cfg!(test) { 64 << 10 } else { 64 << 20 };
 /// The approximate memory of a group besides its text and its counts.
 const GROUP_BYTES: usize = 128;
+/// Longer values have a limit of their own, because each goes into the response.
+const SHORT_VALUE_BYTES_MAX: usize = 4 << 10;
 
 impl TimeBuckets {
     /// A single bucket for all times.
@@ -194,6 +196,8 @@ pub(crate) struct HistogramCollector<'h> {
     /// Those of the histogram, or of one segment.
     buckets: TimeBuckets,
     groups: Groups,
+    /// The memory for long values.
+    long_value_bytes_max: usize,
     /// Whether the groups of a summary have all columns that the predicate needs.
     fits_summary: bool,
     /// Whether a facet is the time of a row.
@@ -212,6 +216,8 @@ struct Groups {
     distinct: DistinctValues,
     buckets: usize,
     bytes: usize,
+    /// The memory that is left for long values.
+    long_value_room: usize,
 }
 
 /// The group numbers of records without a value, and of values above the memory limit.
@@ -220,7 +226,7 @@ const BEYOND: u32 = 1;
 const FIRST_NAMED: u32 = 2;
 
 impl Groups {
-    fn new(buckets: usize, has_integers: bool) -> Groups {
+    fn new(buckets: usize, has_integers: bool, long_value_room: usize) -> Groups {
         Groups {
             named: TextNumbers::default(),
             counts: vec![0; 2 * buckets],
@@ -228,6 +234,7 @@ impl Groups {
             distinct: DistinctValues::default(),
             buckets,
             bytes: 0,
+            long_value_room,
         }
     }
 
@@ -242,10 +249,11 @@ impl Groups {
         let more_integers = integers.len();
         let cells = size_of_val(counts) + size_of_val(integers);
         let bytes = self.bytes + GROUP_BYTES + value.len() + cells;
-        if bytes > GROUPS_BYTES_MAX {
+        let long_bytes = if value.len() > SHORT_VALUE_BYTES_MAX { value.len() } else { 0 };
+        if bytes > GROUPS_BYTES_MAX || long_bytes > self.long_value_room {
             return BEYOND;
         }
-        self.bytes = bytes;
+        (self.bytes, self.long_value_room) = (bytes, self.long_value_room - long_bytes);
         let number = FIRST_NAMED + self.named.add(value);
         self.counts.extend(repeat_n(0, self.buckets));
         self.integers.extend(repeat_n(IntegerStats::EMPTY, more_integers));
@@ -311,14 +319,19 @@ impl Groups {
 }
 
 impl<'h> HistogramCollector<'h> {
-    pub(crate) fn new(histogram: &'h Histogram) -> HistogramCollector<'h> {
+    pub(crate) fn new(histogram: &'h Histogram, long_value_bytes_max: usize) -> Self {
         let fits_summary = RequiredColumns::of(&histogram.predicate).are_among(&SUMMARY_COLUMNS);
         let is_time =
             |it: &Facet| matches!(it, Facet::First(all) if all.iter().any(Field::is_time));
         HistogramCollector {
             histogram,
             buckets: histogram.buckets,
-            groups: Groups::new(histogram.buckets.count, histogram.has_integers()),
+            groups: Groups::new(
+                histogram.buckets.count,
+                histogram.has_integers(),
+                long_value_bytes_max,
+            ),
+            long_value_bytes_max,
             fits_summary,
             needs_time: histogram.facets().iter().any(is_time),
         }
@@ -326,7 +339,8 @@ impl<'h> HistogramCollector<'h> {
 
     /// The same without rows, in other buckets.
     fn empty_in(&self, buckets: TimeBuckets) -> HistogramCollector<'h> {
-        let groups = Groups::new(buckets.count, self.histogram.has_integers());
+        let groups =
+            Groups::new(buckets.count, self.histogram.has_integers(), self.long_value_bytes_max);
         HistogramCollector { buckets, groups, ..*self }
     }
 
@@ -563,7 +577,7 @@ mod tests {
 
     #[test]
     fn values_beyond_the_bound_are_counted_together_and_known_ones_stay() {
-        let mut groups = Groups::new(2, false);
+        let mut groups = Groups::new(2, false, 0);
         let first: Vec<u32> =
             (0..1_000).map(|value: u32| groups.number(&value.to_string())).collect();
         let kept = first.iter().take_while(|number| **number != BEYOND).count();

@@ -110,7 +110,7 @@ impl Snapshot {
                     .map_err(|ReadError::Cancelled| ScanError::Cancelled)
             }),
             Source::Segment(Segment { meta, .. }) => {
-                let read = |sink: &mut dyn RowSink| scan.shard(&self.cache, meta, sink, cancelled);
+                let read = |sink: &mut dyn RowSink| scan.shard(self, meta, sink, cancelled);
                 if let Some(question) = &question
                     && sink.add_segment(&WholeSegment { meta, question, read: &read })?
                 {

@@ -153,7 +153,7 @@ impl Snapshot {
         let columns = if known.is_some() { columns } else { columns.with_messages() };
         let scan = Scan::new(predicate, columns, &self.hidden, ScanOrder::Whole);
         let mut sink = SourceTemplateCollector::new(counting, *source, known);
-        scan.shard(&self.cache, shard, &mut sink, cancelled)?;
+        scan.shard(self, shard, &mut sink, cancelled)?;
         sink.finish();
         Ok(())
     }
@@ -167,6 +167,10 @@ impl Snapshot {
         let (mut rows, mut few, mut stopped) = (RowTemplates::default(), true, false);
         scan::guarded(&self.cache, shard, &mut |reader| {
             let columns = RequiredColumns::default().with_messages();
+            if !self.may_decode(reader, &reader.all(), || columns.clone()) {
+                stopped = true;
+                return Ok(());
+            }
             let mut template = String::new();
             reader.read(&reader.all(), Projection::Columns(&columns), &mut |view, _| {
                 for row in 0..view.len() {

@@ -181,7 +181,7 @@ impl Snapshot {
             self.segments(&self.candidates(None), |it| it.record_max >= from, coverage)?;
         for Segment { source, meta } in segments.iter().filter(|it| it.meta.record_max >= from) {
             let mut sink = SinceCollector { from, source: *source, hits };
-            note_shard(coverage, meta, scan.shard(&self.cache, meta, &mut sink, &|| false))?;
+            note_shard(coverage, meta, scan.shard(self, meta, &mut sink, &|| false))?;
         }
         Ok(())
     }

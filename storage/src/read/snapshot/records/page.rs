@@ -38,6 +38,8 @@ pub struct PageCharge {
     pub expected_bytes: usize,
     /// An estimate of what the next read needs beside the records.
     pub reading_bytes: usize,
+    /// The same for a scan that finds or counts records.
+    pub scanning_bytes: usize,
 }
 
 /// Reserves memory for a page. Returns false if there is none.
@@ -81,8 +83,14 @@ impl Snapshot {
 
     /// Reserves the memory of records of this size, which a caller has gathered or made larger.
     pub fn hold_records(&self, record_bytes: usize) -> Result<(), ReadError> {
-        let charge = PageCharge { record_bytes, expected_bytes: record_bytes, reading_bytes: 0 };
+        let charge =
+            PageCharge { record_bytes, expected_bytes: record_bytes, ..Default::default() };
         if self.reserve(charge) { Ok(()) } else { Err(ReadError::Cancelled) }
+    }
+
+    /// Reserves the memory for decoding columns of this size. Returns false if there is none.
+    pub(in crate::read::snapshot) fn hold_scanned_page(&self, bytes: usize) -> bool {
+        self.reserve(PageCharge { scanning_bytes: DECODING_COPIES * bytes, ..Default::default() })
     }
 
     fn reserve(&self, charge: PageCharge) -> bool {
@@ -324,8 +332,8 @@ impl PageReader<'_> {
         // A query that lacks memory begins again, so it asks early for all that it may need.
         let expected_bytes = (record_bytes / count).saturating_mul(self.hits);
         let expected_bytes = expected_bytes.min(self.snapshot.page_bytes_max).max(record_bytes);
-        let is_granted =
-            self.snapshot.reserve(PageCharge { record_bytes, expected_bytes, reading_bytes });
+        let charge = PageCharge { record_bytes, expected_bytes, reading_bytes, scanning_bytes: 0 };
+        let is_granted = self.snapshot.reserve(charge);
         self.is_refused.fetch_or(!is_granted, Ordering::Relaxed);
         is_granted
     }

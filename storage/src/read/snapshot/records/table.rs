@@ -17,6 +17,11 @@ use crate::read::snapshot::{Coverage, ReadError, Snapshot, TIME_COLUMNS};
 use crate::read::table::{self, ScanPartition, TableColumn, TableScan};
 use crate::settings::SEGMENT_ROWS_MAX;
 
+/// A step computes its values for a whole batch, so one of long rows has about so many bytes.
+const BATCH_BYTES: usize = 2 << 20;
+/// Rows are long from this average size on.
+const LONG_ROW_BYTES: usize = 2 << 10;
+
 /// Receives a batch; returns false to end the scan.
 type Take<'a> = dyn FnMut(RecordBatch) -> bool + 'a;
 
@@ -76,6 +81,16 @@ fn shows_time(wanted: &TableScan) -> bool {
     wanted.columns.iter().any(TableColumn::shows_time)
 }
 
+/// How many of some rows fit into one batch; at least one.
+fn rows_in_batch(view: &RecordsView<'_>, rows: &[u32]) -> usize {
+    let mut bytes = 0;
+    let fitting = rows.iter().take_while(|row| {
+        bytes += view.text_bytes(**row as usize);
+        bytes <= BATCH_BYTES
+    });
+    fitting.count().max(1)
+}
+
 /// Collects rows into batches.
 struct Batches<'a> {
     wanted: &'a TableScan,
@@ -87,7 +102,13 @@ struct Batches<'a> {
 
 impl Batches<'_> {
     fn give(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
-        if !rows.is_empty() && !self.enough.get() {
+        let bytes = view.batch().get_array_memory_size();
+        let has_long_rows = bytes > BATCH_BYTES.max(view.len() * LONG_ROW_BYTES);
+        let mut rest = rows;
+        while !rest.is_empty() && !self.enough.get() {
+            let count = if has_long_rows { rows_in_batch(view, rest) } else { rest.len() };
+            let rows;
+            (rows, rest) = rest.split_at(count);
             let batch = table::batch(&self.schema, &self.wanted.columns, view, rows);
             self.enough.set(!(self.take)(batch));
         }

@@ -4,6 +4,7 @@ pub(crate) mod batch;
 mod bodies;
 pub(crate) mod failures;
 pub(crate) mod hidden;
+pub(super) mod large_pages;
 pub(crate) mod recording;
 pub(crate) mod segments;
 pub(crate) mod source;
@@ -25,7 +26,7 @@ use crate::read::partial_cache::CachedQuestion;
 use crate::read::shard_cache::ShardCache;
 use crate::shard::{Page, RowRanges, ShardError, ShardMeta, ShardReader, ShardSummary};
 
-use super::ReadError;
+use super::{ReadError, Snapshot};
 use hidden::HiddenRows;
 use staged_filter::{FilterSteps, ShardFilters, Take};
 
@@ -202,11 +203,12 @@ impl<'a> Scan<'a> {
     /// Passes every matching row of a shard to a sink, if the sink needs it and it is not hidden.
     pub(super) fn shard(
         &self,
-        cache: &ShardCache,
+        snapshot: &Snapshot,
         meta: &ShardMeta,
         sink: &mut dyn RowSink,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(), ScanError> {
+        let cache = &*snapshot.cache;
         let may_match = self.predicate.may_match_between(meta.time_min, meta.time_max);
         if !may_match || self.predicate.excludes_signal(meta.signal) {
             return Ok(());
@@ -237,6 +239,11 @@ impl<'a> Scan<'a> {
             };
             let candidates = self.hidden.visible_in_shard(reader, may_match.clone())?;
             if is_all && candidates.len() == reader.meta.rows && sink.take_shard(reader, cache) {
+                return Ok(());
+            }
+            let columns = || self.columns.clone().with_predicate(self.predicate);
+            if !snapshot.may_decode(reader, &candidates, columns) {
+                stopped = true;
                 return Ok(());
             }
             let rejected = RefCell::default();
