@@ -133,7 +133,7 @@ fn refuse_raw(call: &Call) -> Result<(), ApiError> {
 
 async fn trace(call: Call, is_v3: bool) -> Answer {
     refuse_raw(&call)?;
-    // The times only help a storage to find the trace (`GetTraceRequest` in jaeger-idl).
+    // Jaeger refuses an invalid time (`parseMicroseconds` in its `http_handler.go`).
     for name in if is_v3 { ["start_time", "end_time"] } else { ["start", "end"] } {
         point(&call, name)?;
     }
