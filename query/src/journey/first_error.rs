@@ -260,7 +260,7 @@ fn clip(mut text: String) -> String {
 
 #[cfg(test)]
 mod tests {
-    use needle_storage::model::{CommonFields, RecordId, Severity, Span};
+    use needle_storage::model::{CommonFields, Log, RecordId, Severity, Span};
 
     use super::*;
 
