@@ -1,10 +1,12 @@
 //! Lists the attributes of spans, and their values.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use needle_query::model::Value;
-use needle_query::{AttributeScope, Query, Scope, SpanAttribute, TraceQl};
+use needle_query::model::{Record, Value};
+use needle_query::{
+    AttributeScope, KnownKeys, Order, Query, QueryError, Scope, SpanAttribute, TraceQl,
+};
 use serde_json::json;
 
 use super::{VALUE_COPIES, jobs, range};
@@ -29,6 +31,9 @@ const OWN_FIELDS: [&str; 6] = [
     "scope.name",
     "scope.version",
 ];
+/// If the values of all spans do not fit into memory, those of so many are listed.
+const SAMPLED_SPANS: usize = 1_000;
+const TOO_LARGE: &str = "the values are too large for the memory";
 
 /// Grafana's editor asks while the query is being typed. Tempo also ignores what is invalid here,
 /// such as `parent.` (`ExtractConditionGroups` in its `pkg/traceql`).
@@ -88,24 +93,14 @@ pub(super) async fn names(call: Call, has_scopes: bool) -> Answer {
 pub(super) async fn values(call: Call, has_types: bool) -> Answer {
     let (attribute, query) = (SpanAttribute::named(call.required("name")?), filter(&call).await?);
     let (keys, limit) = (call.keys(range(&call)?).await?, call.limit("limit", usize::MAX)?);
-    let (own_keys, own) = (keys.clone(), attribute.clone());
-    let query = call.translate(move || query.values_query(&own_keys, &own)).await?;
-    let table = call.table(query, range(&call)?).await?;
-    let mut warnings = call.reasons(&table.completeness);
-    let (bytes_max, own) = (call.engine.response_bytes_max() / VALUE_COPIES, attribute.clone());
-    let (values, bytes) = blocking(move || {
-        let (mut values, mut bytes) = (Vec::new(), 0);
-        for value in TraceQl::values(&table, &keys, &own).take(limit) {
-            bytes += value.size_bytes();
-            if bytes > bytes_max && !values.is_empty() {
-                break;
-            }
-            values.push(value);
+    let list = ValueList { call: &call, query: Arc::new(query), keys, attribute, limit };
+    let (values, warnings) = match list.most_frequent().await {
+        Err(error @ ApiError::Query(QueryError::TooLarge(_))) => {
+            list.newest().await?.ok_or(error)?
         }
-        (values, bytes)
-    })
-    .await;
-    warnings.extend((bytes > bytes_max).then(|| call.partial_because("the values are too large")));
+        found => found?,
+    };
+    let (attribute, bytes) = (list.attribute, values.iter().map(Value::size_bytes).sum::<usize>());
     call.engine.hold_response(&call.tenant, VALUE_COPIES * bytes).await;
     let answer = move || {
         let describe = |value: Value| {
@@ -127,4 +122,72 @@ pub(super) async fn values(call: Call, has_types: bool) -> Answer {
         with_member(answer, "tagValues", values.into_iter().map(describe).collect())
     };
     Ok(response::json(answer).await)
+}
+
+/// The values of an attribute in the spans of a query.
+struct ValueList<'c> {
+    call: &'c Call,
+    query: Arc<TraceQl>,
+    keys: KnownKeys,
+    attribute: SpanAttribute,
+    limit: usize,
+}
+
+/// Some values, and why others are missing.
+type FoundValues = (Vec<Value>, Vec<String>);
+
+impl ValueList<'_> {
+    async fn most_frequent(&self) -> Result<FoundValues, ApiError> {
+        let (call, limit, bytes_max) = (self.call, self.limit, self.bytes_max());
+        let (query, keys, own) = (self.query.clone(), self.keys.clone(), self.attribute.clone());
+        let query = call.translate(move || query.values_query(&keys, &own)).await?;
+        let table = call.table(query, range(call)?).await?;
+        let mut warnings = call.reasons(&table.completeness);
+        let (keys, own) = (self.keys.clone(), self.attribute.clone());
+        let read = move || first_values(TraceQl::values(&table, &keys, &own), limit, bytes_max);
+        let (values, is_cut) = blocking(read).await;
+        warnings.extend(is_cut.then(|| call.partial_because(TOO_LARGE)));
+        Ok((values, warnings))
+    }
+
+    /// Those of one page of the newest spans; none if these have no value.
+    async fn newest(&self) -> Result<Option<FoundValues>, ApiError> {
+        let (call, query, keys) = (self.call, self.query.clone(), self.keys.clone());
+        let query = call.translate(move || query.spans(&keys, &[])).await?;
+        let (mut values, mut seen) = (Vec::new(), HashSet::new());
+        let take = |records: Vec<Record>| {
+            let all = records.into_iter().filter_map(|record| match record {
+                Record::Span(span) => self.attribute.of(&span),
+                Record::Log(_) => None,
+            });
+            let different = all.filter(|value| seen.insert(value.text()));
+            (values, _) = first_values(different, self.limit, self.bytes_max());
+            0
+        };
+        let wanted = (query, range(call)?, Order::Descending);
+        let (mut warnings, _) = call.search(wanted, SAMPLED_SPANS, take).await?;
+        warnings.push(call.partial_because(TOO_LARGE));
+        Ok((!values.is_empty()).then_some((values, warnings)))
+    }
+
+    fn bytes_max(&self) -> usize {
+        self.call.engine.response_bytes_max() / VALUE_COPIES
+    }
+}
+
+/// The first values that fit, and at least one. True if they end before the limit for their size.
+fn first_values(
+    all: impl Iterator<Item = Value>,
+    limit: usize,
+    bytes_max: usize,
+) -> (Vec<Value>, bool) {
+    let (mut values, mut bytes) = (Vec::new(), 0);
+    for value in all.take(limit) {
+        bytes += value.size_bytes();
+        if bytes > bytes_max && !values.is_empty() {
+            return (values, true);
+        }
+        values.push(value);
+    }
+    (values, false)
 }
