@@ -225,13 +225,17 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
         }
         _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY | ORIGINAL_KEY | "log.file.path"),
     };
+    // A log without a body has taken its message from its exception.
+    let is_message = EXCEPTION_MESSAGE.has(key)
+        && entry.text == message
+        && record.body.as_ref().is_none_or(|body| body.0.text().is_empty());
     // A header is an array of its values.
     let single = match &entry.value {
         Value::Array(values) if values.len() == 1 => values[0].as_str(),
         value => value.as_str(),
     };
     let mut ids = record.request_ids.iter().chain(&record.trace_id);
-    if is_copy || single.is_some_and(|text| ids.any(|id| id == text)) {
+    if is_copy || is_message || single.is_some_and(|text| ids.any(|id| id == text)) {
         return None;
     }
 
