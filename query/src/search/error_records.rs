@@ -10,7 +10,8 @@ use needle_sql::ErrorText;
 use needle_storage::model::conventions::VERSION;
 use needle_storage::model::failure::FailureReader;
 use needle_storage::model::{
-    CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos, column,
+    CONTINUES_KEY, CanonicalId, RecordId, RecordsView, STACK_TRACE_KEY, Signal, SpanId, UnixNanos,
+    column,
 };
 use needle_storage::predicate::{Field, FieldReader, FieldTest, Predicate};
 use needle_storage::{ColumnScan, PartialResult, ReadError, RollupContent};
@@ -22,7 +23,7 @@ use crate::rollups::reader::Reader;
 use crate::rollups::{Cells, Dimensions, Question, Slots, decode, encode};
 
 /// A change of [`IS_ERROR`] or of the texts of groups needs a new number.
-const FILE: &str = "errors.6";
+const FILE: &str = "errors.7";
 const DIMENSIONS: Dimensions =
     Dimensions { service: true, outcome: true, kind: false, name: false };
 /// The memory for the texts of one rollup. With more, it gets no table.
@@ -71,12 +72,23 @@ pub(crate) struct Shape {
 /// What makes a record an error. An earlier one says more about a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum ErrorSign {
-    /// Its status, its level or an exception.
+    /// The exception of a log.
+    LogException,
+    /// The exception of a span, or the level of a log.
     Stated,
+    /// The status of a span without an exception.
+    SpanStatus,
     /// Only the failed response of a span.
     SpanResponse,
     /// Only the failed response of a log.
     LogResponse,
+}
+
+impl ErrorSign {
+    /// Whether the record shows an error in more than its response.
+    pub(crate) fn is_stated(self) -> bool {
+        self < ErrorSign::SpanResponse
+    }
 }
 
 impl Shape {
@@ -88,12 +100,14 @@ impl Shape {
 }
 
 /// One record of a shape. They are ordered by time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Occurrence {
     pub(crate) time: UnixNanos,
     pub(crate) id: RecordId,
     /// The hash of its trace id, or else of its request id.
     pub(crate) request: Option<u64>,
+    /// Its span, if its sign is [`ErrorSign::LogException`] or [`ErrorSign::SpanStatus`].
+    pub(crate) span: Option<SpanId>,
 }
 
 /// Receives a service, a shape, and some of its records in order of time.
@@ -105,7 +119,7 @@ pub(crate) type ErrorVisitor<'v> =
 struct StoredShape<'a> {
     shape: Shape,
     /// For each record, the differences of its time and of its id to those of the one before,
-    /// and its request.
+    /// its request and its span.
     records: &'a [u8],
 }
 
@@ -130,7 +144,7 @@ static FIELDS: LazyLock<ShapeFields> = LazyLock::new(|| {
     let all = text.iter().chain([&version]).flatten().flatten().cloned();
     let columns = Predicate::Or(
         all.map(|field| Predicate::Field { field, test: FieldTest::Exists })
-            .chain([filter(IS_ERROR)])
+            .chain([filter(IS_ERROR), filter("has:span")])
             .collect(),
     );
     let is_stated = filter(IS_STATED);
@@ -150,6 +164,7 @@ fn errors_in<'v>(
     let mut stated = FIELDS.is_stated.select(view, rows).into_iter().peekable();
     let failures = FailureReader::new(view);
     let is_span = view.signal == Signal::Spans;
+    let mut thrown = Predicate::HasException.select(view, rows).into_iter().peekable();
     let of_response = if is_span { ErrorSign::SpanResponse } else { ErrorSign::LogResponse };
     // Errors often repeat their texts.
     let mut groups: HashMap<[String; ErrorText::PARTS], String, ahash::RandomState> =
@@ -165,7 +180,12 @@ fn errors_in<'v>(
         let is_shown =
             !name.is_empty() && !label.is_empty() && (label != name || !name.contains(' '));
         let label = (is_shown && label.len() <= CALL_LABEL_BYTES_MAX).then(|| label.clone());
-        let stated = stated.next_if_eq(row).map(|_| ErrorSign::Stated);
+        let has_exception = thrown.next_if_eq(row).is_some();
+        let stated = stated.next_if_eq(row).map(|_| match view.signal {
+            Signal::Logs if has_exception => ErrorSign::LogException,
+            Signal::Spans if !has_exception => ErrorSign::SpanStatus,
+            _ => ErrorSign::Stated,
+        });
         let group_of = |all: &[String; ErrorText::PARTS]| {
             ErrorText::of(all.each_ref().map(String::as_str)).group()
         };
@@ -177,7 +197,9 @@ fn errors_in<'v>(
             has_trace: view.trace_id(*row as usize).is_some(),
             label,
         };
-        (shape, Occurrence::of(view, *row as usize))
+        let is_paired = matches!(stated, Some(ErrorSign::LogException | ErrorSign::SpanStatus));
+        let span = view.span_id(*row as usize).filter(|_| is_paired && shape.has_trace);
+        (shape, Occurrence { span, ..Occurrence::of(view, *row as usize) })
     })
 }
 
@@ -186,7 +208,8 @@ impl Occurrence {
     pub(crate) fn of(view: &RecordsView<'_>, row: usize) -> Occurrence {
         let of_request = || CanonicalId::of(view.request_id(row)?);
         let request = view.trace_id(row).map(CanonicalId::of_trace).or_else(of_request);
-        Occurrence { time: view.time(row), id: view.record_id(row), request: request.map(hash_of) }
+        let request = request.map(hash_of);
+        Occurrence { time: view.time(row), id: view.record_id(row), request, span: None }
     }
 }
 
@@ -232,9 +255,10 @@ fn differences(records: &mut [Occurrence]) -> Vec<u8> {
     records.sort_unstable();
     let mut bytes = Vec::new();
     let mut last = (UnixNanos(0), RecordId(0));
-    for Occurrence { time, id, request } in records.iter().copied() {
+    for Occurrence { time, id, request, span } in records.iter().copied() {
         let id_difference = id.0.wrapping_sub(last.1.0).cast_signed();
-        bytes.extend(encode(&(time.0 - last.0.0, id_difference, request.map(u64::to_le_bytes))));
+        let ids = [request.map(u64::to_le_bytes), span.map(|span| span.0)];
+        bytes.extend(encode(&(time.0 - last.0.0, id_difference, ids)));
         last = (time, id);
     }
     bytes
@@ -244,11 +268,12 @@ fn differences(records: &mut [Occurrence]) -> Vec<u8> {
 fn stored_records(mut bytes: &[u8]) -> impl Iterator<Item = Occurrence> {
     let mut last = (UnixNanos(0), RecordId(0));
     std::iter::from_fn(move || {
-        let stored = postcard::take_from_bytes::<(u64, i64, Option<[u8; 8]>)>(bytes);
-        let ((time, id, request), rest) = stored.ok()?;
+        let stored = postcard::take_from_bytes::<(u64, i64, [Option<[u8; 8]>; 2])>(bytes);
+        let ((time, id, [request, span]), rest) = stored.ok()?;
         bytes = rest;
         last = (UnixNanos(last.0.0 + time), RecordId(last.1.0.wrapping_add_signed(id)));
-        Some(Occurrence { time: last.0, id: last.1, request: request.map(u64::from_le_bytes) })
+        let (request, span) = (request.map(u64::from_le_bytes), span.map(SpanId));
+        Some(Occurrence { time: last.0, id: last.1, request, span })
     })
 }
 

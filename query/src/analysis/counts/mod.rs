@@ -150,7 +150,7 @@ impl<R: BulkReader> Counter<'_, R> {
         self.read_from(UnixNanos::MIN, &mut |reader, predicate| {
             error_records::for_each(reader, predicate, &mut |service, shape, records| {
                 // Failed responses have lists of their own.
-                if shape.sign == Some(ErrorSign::Stated) {
+                if shape.sign.is_some_and(ErrorSign::is_stated) {
                     errors.add(service, &shape.text, records);
                 }
             })
@@ -215,7 +215,7 @@ impl<R: BulkReader> Counter<'_, R> {
         let mut lists = Lists::default();
         self.read_from(from, &mut |reader, predicate| {
             failed_responses::for_each(reader, predicate, &mut |service, has_failed, times| {
-                let records = times.map(|time| Occurrence { time, id: RecordId(0), request: None });
+                let records = times.map(|time| Occurrence { time, ..Occurrence::default() });
                 lists.add(service, group_of(has_failed), records);
             })
         })?;

@@ -143,8 +143,12 @@ mod tests {
     #[test]
     fn the_picks_of_a_stratum_stand_for_each_of_its_requests_once() {
         for (size, picks) in [(0, 4), (1, 4), (5, 5), (6, 5), (7, 4), (1_000, 47)] {
-            let record =
-                |at| Occurrence { time: UnixNanos(at), id: RecordId(at), request: Some(at) };
+            let record = |at| Occurrence {
+                time: UnixNanos(at),
+                id: RecordId(at),
+                request: Some(at),
+                span: None,
+            };
             let mut strata = Strata::default();
             strata.add(0, &Vec::from_iter((0..size).map(record)), picks);
             let all = strata.picks.iter().flat_map(|(id, _)| &strata.members[id].stands_for);

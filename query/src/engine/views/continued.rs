@@ -228,7 +228,10 @@ mod tests {
             has_trace: false,
             label: None,
         };
-        Some((shape, Occurrence { time: UnixNanos(0), id: RecordId(id), request: None }))
+        Some((
+            shape,
+            Occurrence { time: UnixNanos(0), id: RecordId(id), request: None, span: None },
+        ))
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub(super) struct Tally {
     pub(super) journeys: Vec<JourneyError>,
     /// The failed access lines without an id. Each is a request.
     pub(super) lines_without_id: u64,
-    /// Whether failed responses were left out, because their requests have other errors.
+    /// Whether errors were left out, because others explain them.
     pub(super) has_explained: bool,
     /// The first labels by name: one more than a title names.
     labels: BTreeSet<String>,

@@ -19,7 +19,7 @@ use twox_hash::XxHash3_64;
 use super::affected_requests::AffectedRequests;
 use super::continued::ContinuedErrors;
 use super::error_tally::Tally;
-use super::failed_responses::{WaitingResponses, unexplained};
+use super::explained_errors::{WaitingErrors, unexplained};
 use super::field_values::first_text;
 use super::shared_requests::fold_by_requests;
 use crate::engine::QueryEngine;
@@ -151,40 +151,29 @@ impl ShapeCounter {
         mut continued: ContinuedErrors,
         buckets: TimeBuckets,
     ) -> Result<(), QueryError> {
-        let mut responses = WaitingResponses::default();
+        let mut waiting = WaitingErrors::default();
         self.read(context, scope, &mut |tally, service, shape, records| {
-            let mut waiting = Vec::new();
-            for record in records.filter(|record| !continued.keep(service, shape, *record)) {
-                if WaitingResponses::may_be_explained(shape, &record) {
-                    waiting.push(record);
-                } else {
-                    tally.add(shape, record, buckets.of(record.time));
-                }
-            }
-            responses.add(service, shape, waiting);
+            let records = records.filter(|record| !continued.keep(service, shape, *record));
+            waiting.add(service, shape, records, |it| tally.add(shape, it, buckets.of(it.time)));
         })?;
         continued.read_first_parts(context, scope)?;
         continued.for_each_counted(|service, shape, record| {
-            if WaitingResponses::may_be_explained(shape, &record) {
-                return responses.add(service, shape, vec![record]);
-            }
             let tally = self.shapes.get_mut(service).and_then(|it| it.get_mut(&shape.text));
-            tally.expect("its record was read").add(shape, record, buckets.of(record.time));
+            let tally = tally.expect("its record was read");
+            let count = |it: Occurrence| tally.add(shape, it, buckets.of(it.time));
+            waiting.add(service, shape, std::iter::once(record), count);
         });
 
-        for (service, responses) in responses.into_services() {
+        for (service, errors) in waiting.into_services() {
             let tallies = self.shapes.get_mut(&service).expect("its records were read");
-            let errors = tallies.values().flat_map(|tally| &tally.journeys);
-            responses.for_each(
-                errors.map(|it| it.hash).collect(),
-                |shape, record, is_explained| {
-                    let tally = tallies.get_mut(&shape.text).expect("its record was read");
-                    tally.has_explained |= is_explained;
-                    if !is_explained {
-                        tally.add(shape, record, buckets.of(record.time));
-                    }
-                },
-            );
+            let counted = tallies.values().flat_map(|tally| &tally.journeys);
+            errors.for_each(counted.map(|it| it.hash).collect(), |shape, record, is_explained| {
+                let tally = tallies.get_mut(&shape.text).expect("its record was read");
+                tally.has_explained |= is_explained;
+                if !is_explained {
+                    tally.add(shape, record, buckets.of(record.time));
+                }
+            });
         }
         Ok(())
     }
