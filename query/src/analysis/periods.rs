@@ -23,8 +23,10 @@ pub(crate) fn periods(
 ) -> Result<Periods, QueryError> {
     let (first, last) = bounds.unwrap_or((now, now));
     let after_last = last.saturating_add_signed(1);
-    // The future is no silence.
-    let end = request.end.map_or(after_last, |end| end.min(now.max(after_last)));
+    // A range with only a start ends now. The future is no silence.
+    let present = now.max(after_last);
+    let end = request.end.or(request.start.and(Some(present)));
+    let end = end.map_or(after_last, |end| end.min(present));
     let start = request.start.unwrap_or(first).max(first).min(end);
     let range = start..end;
     if let Some(baseline) = given_baseline(request, &range)? {

@@ -140,7 +140,9 @@ fn range(
     }
     let first =
         request.start.or_else(|| Some(bounds?.0.min(last.unwrap_or(UnixNanos::MAX)))).or(last)?;
-    let last = last.or_else(|| Some(bounds?.1)).unwrap_or(first);
+    // The silence since the newest record counts, as it does for rates.
+    let newest = bounds.map(|it| it.1).max(request.start.map(|_| UnixNanos::now()));
+    let last = last.or(newest).unwrap_or(first);
     Some((first, last.max(first)))
 }
 
@@ -304,9 +306,6 @@ mod tests {
             HistogramRequest { interval: Some("1m".to_owned()), ..HistogramRequest::default() };
         let found = buckets_of(&open, Some((START + 1, START + 3 * MINUTE_NS)));
         assert_eq!(found, TimeBuckets { first: UnixNanos(START), width_ns: MINUTE_NS, count: 4 });
-        let later =
-            HistogramRequest { start: Some(UnixNanos(START + 9 * MINUTE_NS)), ..open.clone() };
-        assert_eq!(buckets_of(&later, Some((START, START + MINUTE_NS))).count, 1);
         let earlier = HistogramRequest { end: Some(UnixNanos(START)), ..open.clone() };
         assert_eq!(
             buckets_of(&earlier, Some((START + MINUTE_NS, START + MINUTE_NS))).first,
@@ -323,6 +322,19 @@ mod tests {
                 .buckets,
             []
         );
+    }
+
+    #[test]
+    fn a_time_range_with_only_a_start_ends_now() {
+        let start = UnixNanos::now().0 - HOUR_NS;
+        let since = |start| HistogramRequest {
+            start: Some(UnixNanos(start)),
+            interval: Some("1m".to_owned()),
+            ..HistogramRequest::default()
+        };
+        assert!(buckets_of(&since(start), Some((start, start + MINUTE_NS))).count > 60);
+        assert!(buckets_of(&since(start), Some((start, start + 2 * HOUR_NS))).count > 120);
+        assert_eq!(buckets_of(&since(start + 2 * HOUR_NS), Some((start, start))).count, 1);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use needle_api::{NamedCount, Pattern, PatternsAnswer};
 use crate::cli::arguments::time;
 use crate::cli::arguments::{OutputArguments, QuestionArguments, SelectionArguments};
 use crate::cli::client::{Client, Parameters};
+use crate::cli::files;
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, shown, verdict};
 use crate::cli::response_reader::Received;
@@ -39,7 +40,8 @@ pub(crate) struct PatternsCommand {
 pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
     let QuestionArguments { allow_partial, time, output, server, .. } = &command.question;
     let now = output.now();
-    let mut parameters = time.range(&now)?.parameters();
+    let client = Client::new(server)?;
+    let mut parameters = files::range_of_rates(time, &now)?.parameters();
     let new = command
         .new
         .as_deref()
@@ -48,7 +50,7 @@ pub(crate) fn run(command: &PatternsCommand) -> anyhow::Result<ExitStatus> {
     parameters.extend(new.map(|time| ("since", time.to_string())));
     parameters.extend(command.limit.map(|limit| ("limit", limit.to_string())));
     parameters.push(("q", command.selection.query(&command.query, Some(server), output.quiet)?));
-    print(&Client::new(server)?, &parameters, output, *allow_partial)
+    print(&client, &parameters, output, *allow_partial)
 }
 
 /// Requests patterns and prints them.

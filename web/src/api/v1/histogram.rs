@@ -32,7 +32,7 @@ pub(crate) struct HistogramParameters {
 
 /// Counts matching records over time, and by the values of a field.
 ///
-/// An open time range has the times from the first to the last record.
+/// A time range with only a start ends now. Any other open side is the first or the last record.
 #[utoipa::path(
     get,
     path = "/api/v1/histogram",
