@@ -225,8 +225,7 @@ fn an_exception_in_a_log_says_as_much_as_an_event() {
             assert_eq!(server.journey(ID)["first_error"], expected, "{time}");
             let errors = server.get("/api/v1/errors", &[]).expect(200);
             let groups = errors["groups"].as_array().unwrap().iter();
-            let leads = groups.filter(|it| it["folded_into"].is_null()).map(|it| &it["location"]);
-            assert_eq!(Vec::from_iter(leads), ["a.Rope.pull"], "{time}");
+            assert_eq!(Vec::from_iter(groups.map(|it| &it["location"])), ["a.Rope.pull"], "{time}");
 
             let patterns = stdout_of(&server.cli(&["patterns", "--since", "2020"]));
             assert!(patterns.contains("rope ended") && patterns.contains("app.started"));
@@ -250,8 +249,44 @@ fn an_exception_adds_no_error_to_its_failed_span() {
         server.post("/v1/logs", "application/json", body).expect(200);
         for _ in ["in memory", "in a shard"] {
             assert_eq!(server.journey(ID)["services"][0]["errors"], errors);
+            assert_eq!(server.get("/api/v1/errors", &[]).expect(200)["total"], errors);
             server.flush();
         }
+    }
+}
+
+#[test]
+fn the_query_of_a_group_omits_the_spans_that_an_exception_explains() {
+    let server = Server::start();
+    let other_call = failed_call(json!({"spanId": "20f067aa0ba902b7"}));
+    send_spans(&server, &[span(json!({})), failed_call(json!({})), other_call]);
+    let log =
+        json!({"level": "warn", "trace_id": ID, "span_id": CALL_ID, THROWN[0].0: THROWN[0].1});
+    send_log(&server, log);
+
+    let errors = server.get("/api/v1/errors", &[]).expect(200);
+    let counts = |group: &Value| {
+        json!([group["count"], server.search(group["query"].as_str().unwrap()).len()])
+    };
+    let groups = Vec::from_iter(errors["groups"].as_array().unwrap().iter().map(counts));
+    assert_eq!(groups, [json!([1, 1]), json!([1, 1])]);
+}
+
+#[test]
+fn the_first_error_is_the_exception_of_a_grpc_server_whose_span_has_no_status() {
+    for (code, service) in [("UNKNOWN", "stock"), ("DEADLINE_EXCEEDED", "shop")] {
+        let server = Server::start();
+        let call = failed_call(json!({"attributes": texts(&[("rpc.status_code", code)])}));
+        send_spans(&server, &[span(json!({})), call]);
+        let handler = span(json!({"spanId": "20f067aa0ba902b7", "parentSpanId": CALL_ID,
+            "endTimeUnixNano": "1772334000090000000",
+            "attributes": texts(&[("rpc.grpc.status_code", "0")]),
+            "events": [{"name": "exception", "attributes": texts(&THROWN)}]}));
+        let resource = json!({"attributes": texts(&[("service.name", "stock")])});
+        let batch = json!({"resource": resource, "scopeSpans": [{"spans": [handler]}]});
+        let body = json!({"resourceSpans": [batch]}).to_string();
+        server.post("/v1/traces", "application/json", body).expect(200);
+        assert_eq!(server.journey(ID)["first_error"]["service"], service, "{code}");
     }
 }
 

@@ -18,7 +18,7 @@ use needle_storage::model::conventions::{
 use needle_storage::model::failure::{FailedResponse, GRPC_CODES, IS_FAILURE, grpc_code};
 use needle_storage::model::labels::LabelSource;
 use needle_storage::model::{
-    Attributes, Record, Signal, SpanEvent, SpanId, StatusCode, UnixNanos, Value,
+    Attributes, Record, Signal, SpanEvent, SpanId, SpanKind, StatusCode, UnixNanos, Value,
 };
 use needle_storage::predicate::{IdKind, IdTest, Predicate};
 use needle_storage::{ReadError, short_message};
@@ -39,7 +39,16 @@ pub(crate) fn of(
     journey: &JourneySummary,
 ) -> Result<Option<JourneyError>, ReadError> {
     let is_error = Predicate::Or(vec![IS_FAILURE.clone(), exceptions_of_failed_spans(nodes)]);
-    let errors = read.search(&first_records(journey, is_error, FIRST_ERROR_RECORDS))?.records;
+    let search = |condition| read.search(&first_records(journey, condition, FIRST_ERROR_RECORDS));
+    let mut errors = search(is_error)?.records;
+    if let Some(crashed) = crashed_servers(&errors, nodes) {
+        for mut record in search(crashed)?.records {
+            if let Record::Span(span) = &mut record {
+                span.status = StatusCode::ERROR;
+            }
+            errors.push(record);
+        }
+    }
     Ok(first(&with_exceptions_as_events(errors), nodes))
 }
 
@@ -47,11 +56,38 @@ pub(crate) fn of(
 /// (OpenTelemetry, "Semantic conventions for exceptions in logs").
 fn exceptions_of_failed_spans(nodes: &[Node]) -> Predicate {
     let failed = nodes.iter().filter(|node| node.is_span && node.status == StatusCode::ERROR);
-    // The id of a node begins with that of its span.
-    let spans = failed.filter_map(|node| SpanId::from_hex(node.node_id.split('-').next()?));
+    exceptions_in(Signal::Logs, failed)
+}
+
+/// Selects the spans that have not failed, although their caller has got their exception.
+///
+/// gRPC answers `UNKNOWN` if a handler throws (gRPC, `doc/statuscodes.md`). Python's
+/// instrumentation then records the exception, but leaves the status of the span unset.
+fn crashed_servers(errors: &[Record], nodes: &[Node]) -> Option<Predicate> {
+    let unknown = Some(FailedResponse::Grpc("UNKNOWN"));
+    let calls = errors.iter().filter(|record| record.failed_response() == unknown);
+    let calls = HashSet::<SpanId>::from_iter(calls.filter_map(|call| call.common().span_id));
+    let is_server = |node: &&Node| {
+        let parent = node.parent_node_id.as_deref().and_then(span_of_node);
+        node.kind == SpanKind::SERVER
+            && node.status != StatusCode::ERROR
+            && parent.is_some_and(|parent| calls.contains(&parent))
+    };
+    let mut servers = nodes.iter().filter(|_| !calls.is_empty()).filter(is_server).peekable();
+    servers.peek().is_some().then(|| exceptions_in(Signal::Spans, servers))
+}
+
+/// Selects the records of a signal that have an exception, and the span id of one of the nodes.
+fn exceptions_in<'n>(signal: Signal, nodes: impl Iterator<Item = &'n Node>) -> Predicate {
+    let spans = nodes.filter_map(|node| span_of_node(&node.node_id));
     let spans = spans.take(FIRST_ERROR_RECORDS).collect();
     let of_spans = Predicate::Id(IdTest { kind: IdKind::Span, ids: Vec::new(), spans });
-    Predicate::And(vec![Predicate::Signal(Signal::Logs), of_spans, Predicate::HasException])
+    Predicate::And(vec![Predicate::Signal(signal), of_spans, Predicate::HasException])
+}
+
+/// The id of a node begins with that of its span.
+fn span_of_node(node_id: &str) -> Option<SpanId> {
+    SpanId::from_hex(node_id.split('-').next()?)
 }
 
 /// Turns each log that only records an exception into an event of its span.
