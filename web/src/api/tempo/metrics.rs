@@ -123,7 +123,8 @@ pub(super) async fn range(call: Call) -> Answer {
 
     // 0 means no limit (`NewQueryRange` in Tempo's `modules/frontend/combiner`).
     if let Some(max) = series_max.filter(|max| (1..all.len()).contains(max)) {
-        warnings.push(format!("these are {max} of {} series: raise `maxSeries`", all.len()));
+        let reason = format!("these are {max} of {} series: raise `maxSeries`", all.len());
+        warnings.push(call.partial_because(&reason));
         all.truncate(max);
     }
     let answer = move || RangeAnswer {
