@@ -100,12 +100,13 @@ impl QueryMemory {
     /// Holds the memory of a page. Its records count in full. What it needs beside them is an
     /// estimate, so that a page of one very large record still has an answer.
     pub(super) fn hold_page(&self, page: PageCharge) -> bool {
-        if page.scanning_bytes > 0 {
-            return self.hold_about(Held::Work, page.scanning_bytes);
+        match page {
+            PageCharge::Scan(bytes) => self.hold_about(Held::Work, bytes),
+            PageCharge::Records { record_bytes, expected_bytes, reading_bytes } => {
+                let estimate = (record_bytes + reading_bytes).max(expected_bytes * PAGE_COPIES);
+                self.hold_about(Held::Answer, estimate) && self.hold(Held::Answer, record_bytes)
+            }
         }
-        let reading = page.record_bytes + page.reading_bytes;
-        self.hold_about(Held::Answer, reading.max(page.expected_bytes * PAGE_COPIES))
-            && self.hold(Held::Answer, page.record_bytes)
     }
 
     /// Holds the estimate of work that takes many seconds. Under a small memory limit its grant is

@@ -7,7 +7,7 @@ mod compare_plan;
 mod continued;
 mod error_tally;
 mod errors;
-mod failed_responses;
+mod explained_errors;
 mod field_values;
 mod ids_in_text;
 mod journey_diff;

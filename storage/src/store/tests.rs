@@ -222,9 +222,12 @@ async fn a_large_record_among_small_ones_has_its_own_page_and_is_charged_before_
             assert_eq!(Vec::from_iter(pages.iter().map(|page| page.records.len())), sizes);
         }
 
-        let reserve = |page: crate::PageCharge| {
-            assert!(page.record_bytes < 1 << 20, "it was read without a charge");
-            page.reading_bytes < 1 << 20
+        let reserve = |page| match page {
+            crate::PageCharge::Records { record_bytes, reading_bytes, .. } => {
+                assert!(record_bytes < 1 << 20, "it was read without a charge");
+                reading_bytes < 1 << 20
+            }
+            crate::PageCharge::Scan(_) => true,
         };
         let snapshot =
             store.snapshot(&Tenant::default()).with_page_memory(std::sync::Arc::new(reserve));

@@ -30,16 +30,19 @@ pub(super) const CHARGE_STEP_BYTES: usize = 64 << 10;
 const DECODING_COPIES: usize = 3;
 
 /// The memory that a page asks for.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PageCharge {
-    /// The measured size of its records so far.
-    pub record_bytes: usize,
-    /// An estimate of that size when the page is complete.
-    pub expected_bytes: usize,
-    /// An estimate of what the next read needs beside the records.
-    pub reading_bytes: usize,
-    /// The same for a scan that finds or counts records.
-    pub scanning_bytes: usize,
+#[derive(Clone, Copy, Debug)]
+pub enum PageCharge {
+    /// For the records of the page.
+    Records {
+        /// Their measured size so far.
+        record_bytes: usize,
+        /// An estimate of that size when the page is complete.
+        expected_bytes: usize,
+        /// An estimate of what the next read needs beside the records.
+        reading_bytes: usize,
+    },
+    /// An estimate of the bytes for a scan that finds or counts records.
+    Scan(usize),
 }
 
 /// Reserves memory for a page. Returns false if there is none.
@@ -84,13 +87,13 @@ impl Snapshot {
     /// Reserves the memory of records of this size, which a caller has gathered or made larger.
     pub fn hold_records(&self, record_bytes: usize) -> Result<(), ReadError> {
         let charge =
-            PageCharge { record_bytes, expected_bytes: record_bytes, ..Default::default() };
+            PageCharge::Records { record_bytes, expected_bytes: record_bytes, reading_bytes: 0 };
         if self.reserve(charge) { Ok(()) } else { Err(ReadError::Cancelled) }
     }
 
     /// Reserves the memory for decoding columns of this size. Returns false if there is none.
     pub(in crate::read::snapshot) fn hold_scanned_page(&self, bytes: usize) -> bool {
-        self.reserve(PageCharge { scanning_bytes: DECODING_COPIES * bytes, ..Default::default() })
+        self.reserve(PageCharge::Scan(DECODING_COPIES * bytes))
     }
 
     fn reserve(&self, charge: PageCharge) -> bool {
@@ -332,7 +335,7 @@ impl PageReader<'_> {
         // A query that lacks memory begins again, so it asks early for all that it may need.
         let expected_bytes = (record_bytes / count).saturating_mul(self.hits);
         let expected_bytes = expected_bytes.min(self.snapshot.page_bytes_max).max(record_bytes);
-        let charge = PageCharge { record_bytes, expected_bytes, reading_bytes, scanning_bytes: 0 };
+        let charge = PageCharge::Records { record_bytes, expected_bytes, reading_bytes };
         let is_granted = self.snapshot.reserve(charge);
         self.is_refused.fetch_or(!is_granted, Ordering::Relaxed);
         is_granted
