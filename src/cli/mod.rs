@@ -146,10 +146,9 @@ fn choose_source(command: &Command, matches: &ArgMatches) -> anyhow::Result<()> 
     if files::allows_partial(typed) {
         missing_input::allow();
     }
-    let reads_stdin = matches!(command, Command::Grep(grep) if grep.stdin);
     if !arguments.files.is_empty() {
         files::replace_server(arguments.clone(), purpose, TypedFlags::of(typed)?);
-    } else if arguments.encoding.is_some() && !reads_stdin {
+    } else if arguments.encoding.is_some() {
         anyhow::bail!("--encoding applies only to --file and --stdin: leave it out");
     }
     files::note_files_among_words(typed);
@@ -177,7 +176,10 @@ pub fn main() -> ExitCode {
 
 fn run() -> anyhow::Result<ExitStatus> {
     let matches = parse_arguments()?;
-    let arguments = Needle::from_arg_matches(&matches)?;
+    let mut arguments = Needle::from_arg_matches(&matches)?;
+    if let Command::Grep(grep) = &mut arguments.command {
+        grep.name_stdin_as_file();
+    }
     client::profile::set_default(arguments.profile);
     choose_source(&arguments.command, &matches)?;
     match arguments.command {

@@ -64,6 +64,7 @@ mod ordinary_clients;
 mod original_lines;
 mod other_users;
 mod patterns;
+mod piped_lines;
 mod profile;
 mod protocols;
 mod proxy;

@@ -62,15 +62,6 @@ pub(crate) fn print(
 ) -> anyhow::Result<ExitStatus> {
     let answer: Received<PatternsAnswer> =
         client.ask_allowing_part("/api/v1/patterns", parameters)?;
-    print_answer(&answer, arguments, allow_partial)
-}
-
-/// Prints patterns.
-pub(crate) fn print_answer(
-    answer: &Received<PatternsAnswer>,
-    arguments: &OutputArguments,
-    allow_partial: bool,
-) -> anyhow::Result<ExitStatus> {
     let mut found = rows::parse::<Pattern>(&answer.rows)?;
     if answer.new_total.is_some() {
         found.retain(|(_, pattern)| pattern.is_new);

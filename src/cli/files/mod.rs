@@ -4,6 +4,7 @@
 //! send` imports the files into it. Every client of the process then talks to that server. So a
 //! command has no code of its own for files, and it cannot reach the configured server.
 
+mod batches;
 mod journey;
 mod retention;
 mod server;
@@ -28,8 +29,9 @@ use crate::missing_input;
 use crate::terminal::note;
 pub(crate) use journey::WantedJourney;
 pub(crate) use retention::KeptRecords;
-pub(crate) use server::{Purpose, TemporaryServer};
-pub(super) use typed::{TypedFlags, allows_partial, names_file, note_files_among_words};
+pub(crate) use server::Purpose;
+use server::TemporaryServer;
+pub(super) use typed::{TypedFlags, allows_partial, note_files_among_words};
 
 /// The files of this process.
 static NAMED: OnceLock<Files> = OnceLock::new();
@@ -110,24 +112,15 @@ fn end_of_activity() -> Option<UnixNanos> {
 
 /// The range of the flags, for rates and for buckets without records. Call it after the first
 /// client.
+///
+/// `--since 1h` is an hour, for files as on any server. But from a date on, the range ends with the
+/// files, which say nothing about the time after them.
 pub(crate) fn range_of_rates(
     time: &TimeArguments,
     now: &ZonedDateTime,
 ) -> anyhow::Result<TimeRange> {
-    match named().and_then(Files::loaded) {
-        Some(loaded) => range_of_rates_in(&loaded.server, time, now),
-        None => time.range(now),
-    }
-}
-
-/// The same for the files of a server. `--since 1h` is an hour, as on any server. But from a date
-/// on, the range ends with the files, which say nothing about the time after them.
-pub(crate) fn range_of_rates_in(
-    server: &TemporaryServer,
-    time: &TimeArguments,
-    now: &ZonedDateTime,
-) -> anyhow::Result<TimeRange> {
     let range = time.range(now)?;
+    let Some(Loaded { server, .. }) = named().and_then(Files::loaded) else { return Ok(range) };
     let a_moment_later = time.range(&now.checked_add(SignedDuration::from_secs(1))?)?;
     let is_from_date = range.start.is_some() && range.start == a_moment_later.start;
     let Some(end) = server.time_range().and_then(|all| all.end).filter(|_| is_from_date) else {

@@ -60,7 +60,7 @@ pub(crate) fn note_files_among_words(command: &ArgMatches) {
 
 /// Whether a word names a file or a folder. A plain word, a route or a regular expression may
 /// be the name of a folder by chance.
-pub(crate) fn names_file(word: &str) -> bool {
+fn names_file(word: &str) -> bool {
     let path = Path::new(word);
     let is_relative_folder = path.is_relative() && word.contains('/') && path.is_dir();
     is_relative_folder || word.contains(['.', '/']) && path.is_file()

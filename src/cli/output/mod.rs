@@ -9,11 +9,12 @@ mod human;
 mod logfmt;
 mod pairs;
 pub(crate) mod rows;
+mod sent_lines;
 pub(crate) mod table;
 
 use jiff::tz::TimeZone;
 use needle_api::Completeness;
-use needle_query::RowMaker;
+use needle_query::Query;
 use serde_json::value::RawValue;
 
 use super::arguments::{Format, OutputArguments};
@@ -28,6 +29,7 @@ pub(crate) use human::{
     HIT, INDENTATION_MAX, RecordFormatter, clock, example_line, level_style, paint_service,
 };
 pub(crate) use logfmt::join as logfmt_pairs;
+use sent_lines::LineFormatter;
 
 /// A record as JSON on one line, with all fields or the chosen ones.
 pub(crate) fn json_line(raw: &RawValue, fields: &[String]) -> anyhow::Result<String> {
@@ -52,8 +54,8 @@ const MARK_COLUMNS: usize = 2;
 pub(crate) struct Printer {
     /// Where to.
     pub(crate) output: Output,
-    /// Marks the query in the lines of a pipe. A server marks it in the rows of its records.
-    pub(crate) marks: RowMaker,
+    /// With it, records are printed as their lines in place of their rows.
+    sent_lines: Option<LineFormatter>,
     format: Format,
     fields: Vec<String>,
     zone: TimeZone,
@@ -82,7 +84,7 @@ impl Printer {
     pub(crate) fn to(output: Output, arguments: &OutputArguments) -> Printer {
         Printer {
             formatter: RecordFormatter { paint: output.paint, columns: arguments.columns(&output) },
-            marks: RowMaker::default(),
+            sent_lines: None,
             service_columns: 0,
             output,
             format: arguments.format(),
@@ -100,14 +102,19 @@ impl Printer {
         self.format == Format::Human
     }
 
-    /// Whether log lines of a pipe are printed as they came.
+    /// Makes the format for people print the lines that the matches of a query came in.
+    pub(crate) fn use_sent_lines(&mut self, query: &Query) {
+        self.sent_lines = Some(LineFormatter::new(query, self.output.terminal));
+    }
+
+    /// Whether it prints whole records for people.
     pub(crate) fn prints_lines(&self) -> bool {
         self.is_human() && self.fields.is_empty()
     }
 
     /// Whether it prints the rows of records, which the server adds only on request.
     pub(crate) fn needs_rows(&self) -> bool {
-        self.prints_lines() && !self.quiet
+        self.prints_lines() && !self.quiet && self.sent_lines.is_none()
     }
 
     /// The zone in which times are shown.
@@ -118,11 +125,6 @@ impl Printer {
     /// How records are shown to people.
     pub(crate) fn formatter(&self) -> &RecordFormatter {
         &self.formatter
-    }
-
-    /// A line of a pipe, with the searched words in colour.
-    pub(crate) fn highlighted(&self, line: &str) -> String {
-        pairs::painted(&self.marks.marked(line), anstyle::Style::new(), self.paint())
     }
 
     /// Colours.
@@ -162,6 +164,10 @@ impl Printer {
         let record: Record = serde_json::from_str(raw.get())?;
         let text = match self.format {
             Format::Json => unreachable!("printed above"),
+            Format::Human if self.fields.is_empty() && let Some(sent) = &self.sent_lines => {
+                let indentation = if mark == LineKind::None { "\n" } else { "\n  " };
+                self.mark(mark) + &sent.lines(&record, &self.formatter).join(indentation)
+            }
             Format::Human if self.fields.is_empty() => {
                 self.service_columns = human::wider(self.service_columns, &record.service);
                 self.has_cut_stack |= self.formatter.columns.is_some()

@@ -13,9 +13,9 @@ use anyhow::{Context as _, ensure};
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use needle_ingest::BodyFilter;
 
-use super::candidates::{Skipping, TooManyCandidates};
+use super::candidates::{AroundBatch, Skipping, TooManyCandidates};
 use super::input::{self, Input};
-use super::pass::{Sent, send};
+use super::pass::{Sent, send, send_each};
 use super::{BATCH_BYTES, SendCommand, follow, note_lost, patterns, progress};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
@@ -39,13 +39,11 @@ pub(crate) struct Import {
     inputs: Vec<Input>,
     /// The file among the listed ones that is stdout, if there is one.
     outputs: Vec<PathBuf>,
-    has_unreadable: bool,
 }
 
 /// What became of the inputs.
+#[derive(Default)]
 pub(crate) struct Imported {
-    /// Whether a file could not be read to its end.
-    pub(crate) has_unreadable: bool,
     /// Whether lines were left out that the query cannot match.
     pub(crate) has_skipped: bool,
     pub(crate) has_records_without_time: bool,
@@ -88,9 +86,8 @@ impl Import {
             is_in_process: true,
             ..SendCommand::default()
         };
-        let has_unreadable = !unreadable.is_empty();
         let followed = arguments.files.iter().filter(|path| can_follow(path)).cloned().collect();
-        Ok(Import { command: Arc::new(command), followed, inputs, outputs, has_unreadable })
+        Ok(Import { command: Arc::new(command), followed, inputs, outputs })
     }
 
     /// Reads all inputs to their end. With a filter, it leaves out batches without a match.
@@ -102,6 +99,20 @@ impl Import {
         let skipping =
             |filter| Skipping { filter, first_bytes: UNSKIPPED_BYTES, bytes_max: u64::MAX };
         self.read_skipping(client, filter.map(skipping))
+    }
+
+    /// Reads all inputs to their end, and passes on each line soon after it has arrived.
+    pub(crate) fn read_arriving(
+        &self,
+        client: &Client,
+        filter: Option<&BodyFilter>,
+        around: &mut AroundBatch<'_>,
+    ) -> anyhow::Result<Imported> {
+        // What the reader assumes about times and services is not in the printed lines.
+        let command = SendCommand { follow: true, quiet: true, ..(*self.command).clone() };
+        let skipping = filter.map(|filter| Skipping { filter, first_bytes: 0, bytes_max: u64::MAX });
+        let (inputs, progress) = (self.inputs.clone(), ProgressBar::hidden());
+        Ok(Imported::from(send_each(&command, client, inputs, skipping, &progress, around)?))
     }
 
     /// Whether the inputs can be read several times, and are too large to store at little cost.
@@ -135,7 +146,7 @@ impl Import {
         let progress = DelayedProgress::start(&self.command, &self.inputs);
         let sent = send(&self.command, client, self.inputs.clone(), skipping, &progress.bar)?;
         ensure!(sent.accepted > 0 || sent.unreadable < self.inputs.len(), "no file could be read");
-        Ok(self.imported(&sent))
+        Ok(Imported::from(sent))
     }
 
     /// Reads the files to their present end, and goes on in the background when they grow.
@@ -162,7 +173,7 @@ impl Import {
         let has_readable =
             has_followed || sent.accepted > 0 || sent.unreadable < self.inputs.len().max(1);
         ensure!(has_readable, "no file could be read");
-        Ok(self.imported(&sent))
+        Ok(Imported::from(sent))
     }
 
     /// Reads each pipe in the background. Without files, `at_end` runs when all have ended.
@@ -182,13 +193,11 @@ impl Import {
             });
         }
     }
+}
 
-    fn imported(&self, sent: &Sent) -> Imported {
-        Imported {
-            has_unreadable: self.has_unreadable || sent.unreadable > 0,
-            has_skipped: sent.has_skipped,
-            has_records_without_time: sent.has_records_without_time,
-        }
+impl From<Sent> for Imported {
+    fn from(Sent { has_skipped, has_records_without_time, .. }: Sent) -> Imported {
+        Imported { has_skipped, has_records_without_time }
     }
 }
 

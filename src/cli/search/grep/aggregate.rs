@@ -20,8 +20,11 @@ pub(super) fn run(
     refuse_flags_of_records(command)?;
     let sent = sent_search(command, query)?;
     let parameters = [sent.range.parameters(), parameters(command, query, sent.query)].concat();
-    let status =
-        print(command, query, client.ask_allowing_part("/api/v1/aggregate", &parameters)?)?;
+    let mut table: Table = client.ask_allowing_part("/api/v1/aggregate", &parameters)?;
+    if command.chart {
+        table = table.charted(query.time_series(), &command.output.timezone);
+    }
+    let status = table.print(&command.output, command.allow_partial)?;
     if matches!(status, ExitStatus::Found | ExitStatus::Nothing) {
         // A table of counts has a row also without matches, so the server finds out which is true.
         let has_matches = command.output.format() != Format::Human && status == ExitStatus::Found;
@@ -33,8 +36,8 @@ pub(super) fn run(
 }
 
 /// The query, and the zone in which times are shown if its buckets begin at other times than in
-/// UTC. Released servers know no zone, and are asked without one where that gives the same answer.
-pub(super) fn parameters(command: &GrepCommand, query: &Query, text: String) -> Parameters {
+/// UTC.
+fn parameters(command: &GrepCommand, query: &Query, text: String) -> Parameters {
     let zone = zone_name(&command.output.timezone).filter(|_| query.depends_on_zone());
     let zone = zone.map(|zone| ("timezone", zone));
     [("q", text)].into_iter().chain(zone).collect()
@@ -47,22 +50,8 @@ fn zone_name(zone: &TimeZone) -> Option<String> {
     (!matches!(name.as_str(), "UTC" | "Etc/UTC" | "+00:00")).then_some(name)
 }
 
-/// Prints the table of a query, as a chart if the flags ask for one.
-pub(super) fn print(
-    command: &GrepCommand,
-    query: &Query,
-    table: Table,
-) -> anyhow::Result<ExitStatus> {
-    let table = if command.chart {
-        table.charted(query.time_series(), &command.output.timezone)
-    } else {
-        table
-    };
-    table.print(&command.output, command.allow_partial)
-}
-
 /// Refuses flags that only apply to records.
-pub(super) fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<()> {
+fn refuse_flags_of_records(command: &GrepCommand) -> anyhow::Result<()> {
     let flags = [
         ("--count", command.count),
         ("--ids", command.ids),

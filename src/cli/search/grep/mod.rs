@@ -1,10 +1,10 @@
 //! `needle grep`: prints matching records, oldest first like a file.
 
 mod aggregate;
+mod arriving;
 mod context;
 pub(crate) mod journeys;
 mod notes;
-mod stdin;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -21,14 +21,14 @@ use super::selecting::SelectingArguments;
 use super::tail;
 use crate::cli::analysis::patterns;
 use crate::cli::arguments::{
-    FileArguments, OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
+    FileArguments, FileFormat, OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
 };
 use crate::cli::client::{Client, Search};
 use crate::cli::files;
 use crate::cli::output::{LineKind, Printer, commas, verdict};
 use crate::cli::response_reader::{QueryDescription, Record, oldest_first};
 use crate::exit::ExitStatus;
-use crate::terminal;
+use crate::terminal::{self, Output};
 
 /// Records shown without --limit, unless the query names an id.
 const LIMIT_DEFAULT: usize = 200;
@@ -74,9 +74,9 @@ pub(crate) struct GrepCommand {
     /// With `| count() ...`: show groups over time as columns, other numbers as bars.
     #[arg(long)]
     chart: bool,
-    /// Filter the log lines on stdin as they come, and print them unchanged; needs no server.
+    /// Like `--file -`, but print all matching lines unchanged, as they arrive.
     #[arg(long, conflicts_with = "files")]
-    pub(crate) stdin: bool,
+    stdin: bool,
     /// Keep printing new matches, as needle tail does.
     #[arg(short, long, conflicts_with_all = ["stdin", "ids", "request", "count"])]
     pub(crate) follow: bool,
@@ -103,6 +103,22 @@ pub(crate) struct GrepCommand {
 }
 
 impl GrepCommand {
+    /// Turns `--stdin` into the file that it stands for.
+    pub(crate) fn name_stdin_as_file(&mut self) {
+        if self.stdin {
+            (self.files.files, self.files.file_format) = (vec!["-".into()], FileFormat::Text);
+        }
+    }
+
+    /// The printer for the matches of a query.
+    fn printer(&self, output: Output, query: &Query) -> Printer {
+        let mut printer = Printer::to(output, &self.output);
+        if self.stdin && !self.request {
+            printer.use_sent_lines(query);
+        }
+        printer
+    }
+
     /// How many records to show before and after a match.
     fn context(&self) -> (usize, usize) {
         let both = self.context.unwrap_or(0);
@@ -118,18 +134,25 @@ impl GrepCommand {
 /// Runs the command.
 pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
     notes::print_idle_flags(&command);
-    if command.stdin {
-        return stdin::run(&command);
-    }
     let query = command.selecting.whole(Some(&command.server), command.output.quiet)?;
     if command.follow {
         return tail::follow(query, command.limit, command.time, command.output, &command.server);
     }
 
-    // The neighbours of a match and its journey may be anywhere in the files.
-    if let Some(files) = files::named().filter(|_| !command.request && command.context() == (0, 0))
-    {
-        files.want_only_matches(&parse_query(&query)?);
+    if let Some(files) = files::named() {
+        let parsed = parse_query(&query)?;
+
+        // The neighbours of a match and its journey may be anywhere in the files.
+        if !command.request && command.context() == (0, 0) {
+            files.want_only_matches(&parsed);
+        }
+        if command.stdin && !command.chart && arriving::is_possible(&command, &parsed) {
+            let search = typed_search(&command, &parsed)?;
+            let mut printer = command.printer(command.output.stdout()?, &parsed);
+            let printed = arriving::print(&command, files, &search, &mut printer)?;
+            printer.finish(&command.output)?;
+            return finish(&command, &Client::new(&command.server)?, &search, &search, &printed);
+        }
     }
     let client = Client::new(&command.server)?;
     command.asks_for_id = !needle_query::certain_ids(&query).is_empty();
@@ -161,7 +184,8 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
         return count(command, client, &search, &typed);
     }
     // A word that is an id only by the index may also be frequent as text.
-    let limit = command.limit.unwrap_or(if command.asks_for_id { 0 } else { LIMIT_DEFAULT });
+    let takes_all = command.asks_for_id || command.stdin;
+    let limit = command.limit.unwrap_or(if takes_all { 0 } else { LIMIT_DEFAULT });
     if command.output.quiet {
         let mut pages = client.search(&search, Some(1));
         let found = pages.next().transpose()?.is_some();
@@ -171,7 +195,7 @@ fn search(command: &GrepCommand, client: &Client, written: &str) -> anyhow::Resu
             verdict(false, &pages.completeness, command.allow_partial)
         });
     }
-    let mut printer = Printer::paged(&command.output)?;
+    let mut printer = command.printer(command.output.paged_stdout()?, &parsed);
     let (before, after) = command.context();
     let outcome = if command.request {
         let hits = hits(client, &printer, &search, limit)?;

@@ -1,8 +1,6 @@
 //! Prints what stands below the result of a search: what was searched, which flags had no effect,
 //! and what the server suggests.
 
-use std::io::IsTerminal;
-
 use jiff::Timestamp;
 use needle_api::RemarkKind;
 use needle_query::Query;
@@ -11,7 +9,7 @@ use needle_storage::predicate::Predicate;
 use super::GrepCommand;
 use crate::cli::arguments::Format;
 use crate::cli::client::{Client, Search};
-use crate::cli::files;
+use crate::cli::files::{self, Files};
 use crate::cli::output::{example_line, plural, shown};
 use crate::cli::suggestions::{self, Suggestion};
 
@@ -107,13 +105,12 @@ pub(super) fn print_idle_flags(command: &GrepCommand) {
     let context = ("-A, -B and -C", command.context() != (0, 0));
     let fields = ("--fields", !command.output.fields.is_empty());
     let format = ("-o", command.output.format() != Format::Human);
-    // On stdin, `-m` ends the count as it does in grep.
-    let limit = ("--limit", command.limit.is_some_and(|limit| limit > 0) && !command.stdin);
+    let limit = ("--limit", command.limit.is_some_and(|limit| limit > 0));
     let (other, idle) = match command {
         _ if command.follow => ("-f", vec![context, ("--chart", command.chart)]),
         _ if command.count => ("-c", vec![context, fields, format, limit]),
         _ if command.ids => ("-l", vec![context, fields, format]),
-        _ if command.request && !format.1 && !command.stdin => ("-R for people", vec![fields]),
+        _ if command.request && !format.1 => ("-R for people", vec![fields]),
         _ => return,
     };
     for (flag, _) in idle.into_iter().filter(|(_, is_given)| *is_given) {
@@ -126,21 +123,11 @@ pub(super) fn print_unread_input(command: &GrepCommand) {
     let stdin = std::io::stdin();
     let is_pipe = rustix::fs::fstat(&stdin)
         .is_ok_and(|stat| rustix::fs::FileType::from_raw_mode(stat.st_mode).is_fifo());
-    if is_pipe && rustix::io::ioctl_fionread(&stdin).is_ok_and(|bytes| bytes > 0) {
+    let is_read = files::named().is_some_and(Files::has_stdin);
+    if is_pipe && !is_read && rustix::io::ioctl_fionread(&stdin).is_ok_and(|bytes| bytes > 0) {
         command.output.note(match files::named() {
             Some(_) => "stdin is a pipe, but it was not read: add --file -",
             None => "stdin is a pipe, but the server was searched: did you mean --stdin?",
         });
     }
-}
-
-/// Says so if `--stdin` would wait for the keyboard, and refuses a file in the place of a word.
-pub(super) fn before_reading_stdin(command: &GrepCommand) -> anyhow::Result<()> {
-    if !std::io::stdin().is_terminal() {
-        return Ok(());
-    }
-    let names_file = command.selecting.query.iter().any(|word| files::names_file(word));
-    anyhow::ensure!(!names_file, "--stdin would read the keyboard: use --file in its place");
-    command.output.note("reading lines from the terminal; Ctrl-D ends");
-    Ok(())
 }
