@@ -82,7 +82,6 @@ use visible::VisibleRecords;
 #[serde(default, deny_unknown_fields)]
 pub struct QuerySettings {
     /// Queries that run at the same time; further ones wait. One tenant gets three quarters.
-    #[serde(alias = "queries_max")]
     pub concurrent_queries_max: usize,
     /// Memory in bytes for the groups, sorted rows and joins of one query. A query that needs more
     /// is rejected. All queries together get a quarter of `memory_limit`, or 1.5 times this if that

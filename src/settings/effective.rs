@@ -7,7 +7,6 @@ use clap::{ArgMatches, Args, Command};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::renamed::earlier_name;
 use super::{ServeFlags, Settings, platform_folder};
 use crate::exit::ConfigError;
 
@@ -102,14 +101,10 @@ fn flatten(prefix: &str, value: &Value, flat: &mut Vec<(String, Value)>) {
 
 /// Returns whether the file sets this key, or a parent of it in a short form.
 pub(super) fn is_written(table: &toml::Table, key: &str) -> bool {
-    has_key(table, key) || earlier_name(key).is_some_and(|key| has_key(table, &key))
-}
-
-fn has_key(table: &toml::Table, key: &str) -> bool {
     let (first, rest) = key.split_once('.').unwrap_or((key, ""));
     match table.get(first) {
         None => false,
-        Some(toml::Value::Table(inner)) if !rest.is_empty() => has_key(inner, rest),
+        Some(toml::Value::Table(inner)) if !rest.is_empty() => is_written(inner, rest),
         Some(_) => true,
     }
 }
@@ -184,7 +179,7 @@ mod tests {
         assert_is(&settings, "http", "127.0.0.1:9", "flag --http");
         assert_is(&settings, "data", "/srv/needle", "flag --data");
         assert_is(&settings, "disk_limit", Value::Null, "default");
-        let earlier = of("[storage]\nseal_interval_ms = 9\n", &["--data", "/srv/needle"]);
+        let earlier = of("[storage]\nflush_interval_ms = 9\n", &["--data", "/srv/needle"]);
         assert_is(&earlier, "storage.flush_interval_ms", 9, "file");
         assert!(!settings.iter().any(|setting| setting.key.starts_with("storage.data")
             || setting.key.starts_with("ingest.retention")));

@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn sizes_in_the_file_win_and_cause_a_warning() {
         let file =
-            "[storage]\nlive_bytes_seal = 100000000\n[query]\nsql_memory_bytes_max = 1000000000\n";
+            "[storage]\nflush_bytes = 100000000\n[query]\nsql_memory_bytes_max = 1000000000\n";
         let settings = fitted(file, 256);
         check(&settings);
         assert_eq!(settings.query.sql_memory_bytes_max, 1_000_000_000);

@@ -27,7 +27,6 @@ mod flags;
 mod installation;
 mod memory;
 mod policy;
-mod renamed;
 mod retention;
 mod service;
 mod sources;
@@ -311,11 +310,6 @@ impl Settings {
 
     /// Parses a settings file. Errors name the file, the line and the key.
     pub(crate) fn parse(text: &str, file: &str) -> Result<Settings, ConfigError> {
-        if let Ok(table) = toml::from_str(text)
-            && let Some(problem) = renamed::given_twice(&table)
-        {
-            return Err(ConfigError(format!("{file}: {problem}")));
-        }
         let settings: Settings = toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let line = text.as_bytes()[..start.min(text.len())]

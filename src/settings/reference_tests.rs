@@ -8,7 +8,6 @@ use needle_test_support::generated::{assert_current, list_item, wrapped};
 use serde_json::Value;
 
 use super::effective::COMPOSED;
-use super::renamed::earlier_name;
 use super::{ServeFlags, Settings, effective};
 
 /// Each table, the name of its struct, and the file with it.
@@ -170,7 +169,6 @@ impl Setting {
         // A path needs no example.
         let example = self.example.as_ref().filter(|example| !example.starts_with("\"/"));
         entry.extend(example.map(|example| format!(" Example: `{example}`.")));
-        entry.extend(earlier_name(&self.key).map(|alias| format!(" Alias: `{alias}`.")));
         entry
     }
 

@@ -82,38 +82,11 @@ fn the_sample_file_has_the_defaults() {
 }
 
 #[test]
-fn a_settings_file_of_the_first_release_has_the_same_meaning() {
-    let released = include_str!("../../tests/compat/needle.toml");
-    let settings = Settings::parse(released, "needle.toml").unwrap();
-    let changed_defaults = "[ingest]\nmetrics = \"refuse\"\n[storage]\nmerge_rows_max = 200000\n";
-    let expected = Settings::parse(changed_defaults, "needle.toml").unwrap();
-    assert_eq!(format!("{settings:#?}"), format!("{expected:#?}"));
-}
-
-#[test]
-fn an_earlier_name_works_and_both_names_at_once_are_an_error() {
-    for (table, earlier, today) in renamed::RENAMED {
-        let with = |name: &str| {
-            let settings =
-                Settings::parse(&format!("[{table}]\n{name} = 77\n"), "needle.toml").unwrap();
-            format!("{settings:?}")
-        };
-        assert_eq!(with(earlier), with(today));
-        assert!(with(today).contains(&format!("{today}: 77")), "{table}.{today}");
-        let both = format!("[{table}]\n{earlier} = 77\n{today} = 77\n");
-        let error = Settings::parse(&both, "needle.toml").unwrap_err().0;
-        assert!(
-            error.contains(earlier) && error.contains(today) && error.contains("keep only"),
-            "{error}"
-        );
-    }
-}
-
-#[test]
 fn an_unknown_key_is_reported_with_its_file_and_line() {
     for (file, says) in [
         ("http = \"127.0.0.1:0\"\nhtpp = 1\n", ["needle.toml, line 2", "htpp"]),
         ("[server]\nheader_timeout = 1\n", ["needle.toml, line 2", "header_timeout"]),
+        ("[query]\nqueries_max = 1\n", ["needle.toml, line 2", "queries_max"]),
         ("http = 7117\n", ["needle.toml, line 1", "string"]),
         ("http = \n", ["needle.toml, line 1", "value"]),
         ("[storage]\ndata = \"x\"\n", ["storage.data", "`data` at the top"]),

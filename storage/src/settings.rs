@@ -13,14 +13,11 @@ pub struct StoreSettings {
     /// The data folder.
     pub data: PathBuf,
     /// Bytes of records in memory at which a flush starts.
-    #[serde(alias = "live_bytes_seal")]
     pub flush_bytes: usize,
     /// Bytes of records in memory at which new requests wait or are rejected, until a flush is
     /// complete. In a cluster: the most bytes of unflushed records that a query node keeps.
-    #[serde(alias = "live_bytes_max")]
     pub memtable_bytes_max: usize,
     /// Age in milliseconds at which records in memory are flushed, however few.
-    #[serde(alias = "seal_interval_ms")]
     pub flush_interval_ms: u64,
     /// Length in bytes of a file of the write-ahead log, which is preallocated.
     pub wal_segment_bytes: u64,
@@ -30,18 +27,15 @@ pub struct StoreSettings {
     pub durability: Durability,
     /// A write-ahead log up to this size is replayed before the server accepts connections. A
     /// longer one is replayed in the background, and answers say that they are partial until then.
-    #[serde(alias = "replay_at_open_bytes_max")]
     pub blocking_replay_bytes_max: u64,
     /// Bytes that a preallocated file keeps for the catalog, so that deletions and the retention
     /// work on a full disk. The file also keeps room for a copy of the largest shard. 0: no file.
-    #[serde(alias = "reserve_bytes")]
     pub disk_reserve_bytes: u64,
     /// The maximum size of all files in the data folder, in bytes; the oldest shards are deleted to
     /// stay below it. None: no limit.
     pub disk_limit_bytes: Option<u64>,
     /// How long, in milliseconds, duplicates of a batch are recognised; longer while the batch is
     /// still in the write-ahead log.
-    #[serde(alias = "repetition_window_ms")]
     pub dedup_window_ms: u64,
     /// Shards kept open for reading.
     pub open_shards_max: usize,
@@ -50,7 +44,6 @@ pub struct StoreSettings {
     pub block_cache_bytes_max: usize,
     /// Memory in bytes for the cache of log templates (`| patterns`) of shards: two bytes a record,
     /// and the templates.
-    #[serde(alias = "shape_cache_bytes_max")]
     pub template_cache_bytes_max: usize,
     /// The maximum size in bytes of the records in one page of a response; a cursor leads to the
     /// next. A larger record has a page of its own.
@@ -60,12 +53,10 @@ pub struct StoreSettings {
     pub merge_bytes_max: usize,
     /// The maximum number of rows of a merged shard; 1 disables merging. The memory of a merge does
     /// not grow beyond 200,000 rows.
-    #[serde(alias = "merged_rows_max")]
     pub merge_rows_max: u64,
     /// How long, in milliseconds, the file of a replaced shard is kept for external readers that
     /// have already listed it. A reader that lists the folder within this time finds the records in
     /// both files.
-    #[serde(alias = "garbage_grace_ms")]
     pub delete_grace_ms: u64,
     /// Whether new shards also have the column `attributes.log.record.original`, for other programs
     /// that read them. Text lines then take more space.
@@ -86,7 +77,6 @@ pub struct StoreSettings {
     pub memory_limit_bytes: Option<u64>,
     /// How long, in milliseconds, the clock must have run without jumps before anything expires; 24
     /// times as long when no new records confirm the time.
-    #[serde(alias = "retention_settle_ms")]
     pub clock_trust_ms: u64,
 }
 

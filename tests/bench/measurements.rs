@@ -18,8 +18,8 @@ const VISIBLE_RECORDS: usize = 100;
 
 /// Records for the queries in memory. By default, a smaller number would already be flushed.
 pub(crate) const LIVE_RECORDS: usize = 100_000;
-pub(crate) const NOTHING_IS_SEALED: &str = "[storage]\nlive_bytes_seal = 500_000_000\n\
-    live_bytes_max = 1_000_000_000\nseal_interval_ms = 3_600_000\n";
+pub(crate) const NOTHING_IS_SEALED: &str = "[storage]\nflush_bytes = 500_000_000\n\
+    memtable_bytes_max = 1_000_000_000\nflush_interval_ms = 3_600_000\n";
 
 // The names of the rows that the manual shows.
 pub(crate) const INGEST_CPU: &str = "ingest, CPU per record, with flushes and merges";

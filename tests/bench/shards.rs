@@ -13,7 +13,7 @@ const REQUEST_RECORDS: usize = 20;
 const REQUESTS_PER_SHARD: usize = 3;
 const LOOKUPS: usize = 100;
 /// With this setting, a merge could only write one row, so there are no merges.
-const UNMERGED: &str = "[storage]\nmerged_rows_max = 1\n";
+const UNMERGED: &str = "[storage]\nmerge_rows_max = 1\n";
 
 /// The metric with the number of reads, if the program has it.
 const DIRECTORY_READS: &str = "directory_reads";

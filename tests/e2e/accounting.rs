@@ -201,8 +201,8 @@ fn send_lines(server: &Server, acknowledged: &Acknowledged) {
 fn the_accounts_match_in_every_scrape() {
     // The limits are small, so that some requests are rejected.
     let settings = "[ingest]\nrequest_bytes_max = 65536\nrecord_bytes_max = 16384\n\
-        in_flight_bytes_max = 196608\n[storage]\nlive_bytes_seal = 400000\n\
-        live_bytes_max = 1000000\n";
+        in_flight_bytes_max = 196608\n[storage]\nflush_bytes = 400000\n\
+        memtable_bytes_max = 1000000\n";
     let (_folder, server) = configured(settings);
     let (acknowledged, done) = (Acknowledged::default(), AtomicBool::new(false));
     let scrapes = std::thread::scope(|threads| {

@@ -248,34 +248,3 @@ fn config_prints_every_setting_with_its_origin_as_a_valid_file() {
     let settings: Value = serde_json::from_str(&stdout_of(&output)).unwrap();
     assert_eq!(settings.as_array().unwrap().len(), printed.lines().count());
 }
-
-#[test]
-fn alert_rules_with_bare_words_are_listed_without_a_warning() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("rules.toml");
-    let rules = r#"rule = [
-        { name = "bare", query = 'NOT error | where "no space" | count() by service' },
-        { name = "fields", query = "* body:(a OR b) | count() by service | where count>3" },
-        { name = "foreign", query = "panic", tenant = "staging" },
-    ]"#;
-    std::fs::write(&file, rules).unwrap();
-    let file_flag = ["--alert-rules", file.to_str().unwrap()];
-    let server = Server::start_with(&file_flag);
-    let listed = |flags: &[&str]| {
-        let (report, _) = report(&server.cli(&[&["doctor", "--json"], flags].concat()));
-        let findings = report["findings"].as_array().unwrap().iter();
-        Vec::from_iter(findings.filter(|it| it["check"] == "alert rule").cloned())
-    };
-
-    let of_server = crate::harness::poll("the rules", || listed(&[]).pop());
-    assert_eq!(of_server["state"], "good");
-    assert!(
-        of_server["found"].as_str().unwrap().ends_with(r#": error, "no space""#),
-        "{of_server}"
-    );
-    assert!(of_server["mend"].as_str().unwrap().ends_with("body:error"), "{of_server}");
-
-    let with_file = listed(&file_flag);
-    assert_eq!(with_file.len(), 2, "{with_file:?}");
-    assert_eq!(with_file[0], of_server);
-}

@@ -188,7 +188,7 @@ fn records_expire_by_signal_and_service() {
     let file = settings_file(
         &settings,
         "[retention]\nlogs = \"30d\"\n[[retention.services]]\nservice = \"audit\"\n\
-         logs = \"365d\"\n[storage]\nretention_settle_ms = 0\n",
+         logs = \"365d\"\n[storage]\nclock_trust_ms = 0\n",
     );
     assert_eq!(server.stop(), Some(0));
     server.start_again_with(&["--config", &file]);
@@ -266,7 +266,7 @@ fn a_disk_limit_deletes_the_oldest_records_while_new_ones_arrive() {
     const LIMIT_BYTES: u64 = 6_000_000;
     let settings = tempfile::tempdir().unwrap();
     let file =
-        settings_file(&settings, "[storage]\nwal_segment_bytes = 65536\nreserve_bytes = 4096\n");
+        settings_file(&settings, "[storage]\nwal_segment_bytes = 65536\ndisk_reserve_bytes = 4096\n");
     let server = Server::start_with(&["--config", &file, "--disk-limit", &LIMIT_BYTES.to_string()]);
     let (now, count) = (otlp::now(), 90_u64);
     let mut was_near = false;

@@ -152,7 +152,7 @@ fn the_server_waits_for_a_stalled_disk_with_bounded_memory() {
         } else {
             4
         });
-    let settings = settings("[storage]\nlive_bytes_seal = 100000\nlive_bytes_max = 300000\n");
+    let settings = settings("[storage]\nflush_bytes = 100000\nmemtable_bytes_max = 300000\n");
     let process = start(&mounted.data(), settings.path(), |_| {}).unwrap();
     assert_eq!(send(&url(&process), 0), 200);
     let before = resident_bytes(&process);
@@ -422,8 +422,8 @@ fn a_disk_without_free_inodes_rejects_records_until_files_are_removed() {
     let disk = Tmpfs::of("size=64m,nr_inodes=24");
     std::fs::write(disk.path().join("filler"), "").unwrap();
     let settings = settings(
-        "[storage]\nlive_bytes_seal = 50000\nlive_bytes_max = 1000000\nseal_interval_ms = 50\n\
-         wal_segment_bytes = 100000\nmerged_rows_max = 1\n",
+        "[storage]\nflush_bytes = 50000\nmemtable_bytes_max = 1000000\nflush_interval_ms = 50\n\
+         wal_segment_bytes = 100000\nmerge_rows_max = 1\n",
     );
     let process = start(&disk.data(), settings.path(), |_| {}).unwrap();
     let address = url(&process);

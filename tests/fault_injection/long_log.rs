@@ -115,7 +115,7 @@ fn with_a_long_log_the_server_accepts_records_immediately_and_reports_what_is_mi
     let mut command =
         needle(&["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
     let settings = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(settings.path(), "[storage]\nreplay_at_open_bytes_max = 0\n").unwrap();
+    std::fs::write(settings.path(), "[storage]\nblocking_replay_bytes_max = 0\n").unwrap();
     let begun = Instant::now();
     let process = Process::spawn(command.arg(data.path()).arg("--config").arg(settings.path()));
     process.wait_for("ready");

@@ -60,13 +60,6 @@ impl Query {
         format!("{records} {steps}").trim().to_owned()
     }
 
-    /// Returns the words, phrases and regular expressions that have no field, also those in steps.
-    pub fn texts_without_field(&self) -> Vec<&str> {
-        let text = self.translated_text();
-        let items = habits::items(text).into_iter().filter(|it| matches!(it.kind, Kind::Text(_)));
-        items.map(|item| &text[item.span]).filter(|written| *written != "*").collect()
-    }
-
     /// The text of the query for the records that its filter does not match.
     pub fn inverted_text(&self) -> String {
         let (filter, steps) = self.parts();

@@ -1,6 +1,5 @@
 //! `needle doctor`: checks this machine, the settings and the server.
 
-mod alert_rules;
 mod bucket;
 mod grpc;
 mod host;
@@ -238,8 +237,6 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
         findings.extend(host::memory(&settings));
     }
     findings.extend(round_trip::findings(&endpoints, roles)?);
-    let rules_client = roles.map(|_| client(&endpoints.server, round_trip::TIMEOUT)).transpose()?;
-    findings.extend(alert_rules::findings(&settings, rules_client.as_ref()));
     findings.push(kafka_problem(&settings).unwrap_or_else(|| set(&listed)));
 
     let state = findings.iter().map(|finding| finding.state).max().unwrap_or(CheckStatus::Good);
