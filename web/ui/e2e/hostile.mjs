@@ -271,9 +271,9 @@ try {
   for (const path of [
     "/journey/%3Cscript%3Ehostile=1%3C%2Fscript%3E",
     "/journey/javascript:hostile=1",
-    "/?q=%22%3E%3Cimg%20src=x%20onerror=hostile=1%3E",
-    "/?q=(%3Cscript%3E",
-    "/?from=%3Cscript%3E&to=javascript:hostile=1",
+    "/explore?q=%22%3E%3Cimg%20src=x%20onerror=hostile=1%3E",
+    "/explore?q=(%3Cscript%3E",
+    "/explore?from=%3Cscript%3E&to=javascript:hostile=1",
     "/%3Cscript%3Ehostile=1",
   ]) {
     await page.goto(`${base}${path}`);

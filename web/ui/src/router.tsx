@@ -12,7 +12,7 @@ import { BASE, moveBelowBase } from "./api/base";
 import { client } from "./api/client";
 import { JOURNEY_NAMES, type JourneyParams } from "./journey/params";
 import { describing } from "./query/described";
-import { ALL_TIME, defaultFrom, SCOPE_NAMES, type ScopeSearch } from "./scope/scope";
+import { defaultFrom, SCOPE_NAMES, type ScopeSearch } from "./scope/scope";
 import { NotFound } from "./shell/NotFound";
 import { PageFailure, withoutReload } from "./shell/PageFailure";
 import { Shell } from "./shell/Shell";
@@ -56,18 +56,11 @@ const rootRoute = createRootRoute({
     client.prefetchQuery(describing(pick(location.search as Search, ["q"]).q ?? "")),
 });
 
-/** Addresses of earlier versions: a search, which without a range is one of all time, or a tail. */
 const indexRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/",
-  validateSearch: validated("live"),
-  beforeLoad: ({ search }: { search: ScopeSearch & Texts<"live"> }) => {
-    const { live, ...scope } = search;
-    if (live === "1") throw redirect({ to: "/live", search: scope, replace: true });
-    const isSearch = scope.q !== undefined || scope.from !== undefined || scope.to !== undefined;
-    if (!isSearch) throw redirect({ to: "/overview", search: scope, replace: true });
-    const from = scope.from ?? (scope.to === undefined ? ALL_TIME : undefined);
-    throw redirect({ to: "/explore", search: { ...scope, ...(from && { from }) }, replace: true });
+  beforeLoad: () => {
+    throw redirect({ to: "/overview", replace: true });
   },
 });
 

@@ -39,7 +39,7 @@ macro_rules! server_name {
 pub(super) const HAS_UNLISTED_OBJECTS: &str = concat!(
     "select sweeps_left >= $1 or server is distinct from ",
     server_name!(),
-    " or exists (select from drafts where deleted is null and (claim is not null or session = 0)
+    " or exists (select from drafts where deleted is null
         and not exists (select from claims where claim = drafts.claim)) from recovery"
 );
 
@@ -66,8 +66,6 @@ impl Node {
         let abandoned = "select path from drafts
             where coalesce(deleted < now() - $1 * interval '1 second', true)
                 and not exists (select from claims where claim = drafts.claim)
-                and not exists (select from nodes
-                    where drafts.claim is null and session = drafts.session and closed is null)
                 and not exists (select from shards where path = drafts.path)
                 and path not in
                     (select $2 || to_char(run, '/FM99999999990000000000') from id_runs)";

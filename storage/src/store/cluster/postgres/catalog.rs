@@ -248,9 +248,6 @@ impl Catalog for PostgresCatalog {
         self.transaction(async |connection| {
             // First, so that tombstones are numbered in the order of their commits.
             note_tombstones(connection).await?;
-            if deletion.targets.iter().any(Target::is_list) {
-                require_one_program(connection).await?;
-            }
             let adding = "insert into tombstones (tenant, term, before_record, deleted_at)
                 select $1, term, $3, $4 from unnest($2::bytea[]) as term
                 returning number, tenant, term, before_record";
@@ -370,22 +367,6 @@ pub(crate) fn insert_run(run: &RunSize) -> Statement {
         .with(run.bytes as i64)
         .with(run.pieces as i32)
         .with(run.piece_bytes as i64)
-}
-
-/// Refuses a cluster that is being upgraded. An earlier version would take a list of records for an
-/// id, and remove its tombstone.
-async fn require_one_program(connection: &mut Connection) -> Result<(), CallError> {
-    let programs = "select distinct program from nodes
-        where closed is null and alive_until > now() and roles <> '' order by 1";
-    let rows = connection.query(programs, &[]).await?;
-    let programs: Vec<&str> = rows.iter().map(|row| row.get(0)).collect();
-    if programs.len() <= 1 {
-        return Ok(());
-    }
-    Err(CallError::Refused(format!(
-        "the nodes run different versions ({}): finish the upgrade, then delete by a condition",
-        programs.join(", ")
-    )))
 }
 
 /// Tells every node that the tombstones have changed.

@@ -135,9 +135,7 @@ impl PostgresCatalog {
         let claimed = concat!(
             "select split_part(name, ' ', 2)::bigint from claimed join claims using (claim)
             where name like 'log %' and ",
-            is_live!(),
-            " union all
-            select version from log_objects where flushed is null and claimed_until >= now()"
+            is_live!()
         );
         let rows = self.transaction(async |it| it.query(claimed, &[&term.silence_s()]).await)?;
         Ok(rows.iter().map(|row| unsigned(row, 0)).collect())

@@ -23,13 +23,16 @@ const MIGRATIONS: &[&str] = &[
 /// The format of the tables.
 pub(crate) const FORMAT: i32 = MIGRATIONS.len() as i32;
 
+/// Nodes of earlier releases than this one must not run beside this program.
+const LAST_RELEASE: &str = "0.3.0";
+
 /// Any number, the same in every version: of two nodes that start at once, one migrates.
 const LOCK: &str = "select pg_advisory_xact_lock(7116117110101)";
 /// A migration locks tables that running nodes use, and may lose against one of them.
 const TRIES_MAX: u32 = 5;
 
 /// Applies the missing migrations, in one transaction. Fails if a newer version of needle has
-/// changed the tables.
+/// changed the tables, or if nodes of an old one are running.
 pub(crate) fn migrate(database: &Database) -> Result<(), CallError> {
     let mut tries = 1;
     loop {
@@ -60,6 +63,9 @@ async fn apply_missing(connection: &mut Connection) -> Result<(), CallError> {
              the newer version"
         )));
     };
+    if found > 0 {
+        refuse_old_nodes(connection).await?;
+    }
     if missing.is_empty() {
         return Ok(());
     }
@@ -79,4 +85,17 @@ async fn apply_missing(connection: &mut Connection) -> Result<(), CallError> {
         tracing::info!("migrating the catalog from format {found} to format {FORMAT}");
     }
     connection.query("update head set format = $1", &[&FORMAT]).await.map(drop)
+}
+
+async fn refuse_old_nodes(connection: &mut Connection) -> Result<(), CallError> {
+    // The name of a program begins with its version.
+    let running = r"select string_agg(name || ' (' || version || ')', ', ' order by name)
+        from needle.nodes, substring(program from '^\d+\.\d+\.\d+') as version
+        where closed is null and alive_until > now()
+            and string_to_array(version, '.')::int[] < string_to_array($1, '.')::int[]";
+    let row = connection.one(running, &[&LAST_RELEASE]).await?;
+    let Some(nodes) = row.get::<_, Option<&str>>(0) else { return Ok(()) };
+    Err(CallError::Refused(format!(
+        "nodes of a release before {LAST_RELEASE} are running: stop {nodes}, then start this version"
+    )))
 }
