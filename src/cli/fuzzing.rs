@@ -9,7 +9,6 @@ use serde_json::value::RawValue;
 use super::Needle;
 use super::arguments::{OutputArguments, leading_dash, time};
 use super::output::{LineKind, Printer};
-use super::search::tail::sse::EventStream;
 pub use super::send::fuzzing::{requests_of_file, service_of_path, whole_message_bytes};
 use crate::terminal::Output;
 
@@ -51,10 +50,4 @@ pub fn typed_zone(text: &str) -> anyhow::Result<String> {
 /// Rewrites the arguments that look like flags and are negated conditions.
 pub fn without_negations(arguments: Vec<String>) -> anyhow::Result<Vec<String>> {
     leading_dash::without_negations(Needle::command, arguments)
-}
-
-/// Returns the data of each server-sent event in the response of a tail.
-pub fn event_data(response: &[u8]) -> Vec<String> {
-    let mut events = EventStream::new(response);
-    std::iter::from_fn(|| Some(events.next().ok()??.data)).collect()
 }

@@ -5,6 +5,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use cookie::time::Duration;
+use cookie::{Cookie, SameSite};
 
 use super::external_url::ExternalUrl;
 
@@ -39,12 +41,12 @@ impl Cookies {
 
     /// The `Set-Cookie` header of a session.
     pub(super) fn set_session(&self, value: &str, seconds: u64) -> HeaderValue {
-        self.set(&self.name(SESSION, self.has_tls), value, "Strict", seconds)
+        self.set(&self.name(SESSION, self.has_tls), value, SameSite::Strict, seconds)
     }
 
     /// The header for any text. The browser also sends it when it comes back from another site.
     pub(super) fn set_text(&self, name: &str, text: &str, seconds: u64) -> HeaderValue {
-        self.set(&self.name(name, self.is_secure), &URL_SAFE_NO_PAD.encode(text), "Lax", seconds)
+        self.set(&self.name(name, self.is_secure), &URL_SAFE_NO_PAD.encode(text), SameSite::Lax, seconds)
     }
 
     pub(super) fn text(&self, headers: &HeaderMap, name: &str) -> Option<String> {
@@ -52,12 +54,15 @@ impl Cookies {
         String::from_utf8(URL_SAFE_NO_PAD.decode(find(headers, |it| it == name)?).ok()?).ok()
     }
 
-    fn set(&self, name: &str, value: &str, sites: &str, seconds: u64) -> HeaderValue {
-        let (path, secure) = (&self.path, if self.is_secure { "; Secure" } else { "" });
-        let text = format!(
-            "{name}={value}; Path={path}; HttpOnly; SameSite={sites}; Max-Age={seconds}{secure}"
-        );
-        HeaderValue::from_str(&text).expect("base64url and the path of a URL are visible ASCII")
+    fn set(&self, name: &str, value: &str, sites: SameSite, seconds: u64) -> HeaderValue {
+        let cookie = Cookie::build((name, value))
+            .path(&self.path)
+            .http_only(true)
+            .same_site(sites)
+            .secure(self.is_secure)
+            .max_age(Duration::seconds(i64::try_from(seconds).unwrap_or(i64::MAX)));
+        let header = HeaderValue::from_str(&cookie.to_string());
+        header.expect("base64url and the path of a URL are visible ASCII")
     }
 }
 
@@ -68,6 +73,5 @@ pub(super) fn session_cookie(headers: &HeaderMap) -> Option<&str> {
 
 fn find(headers: &HeaderMap, is_wanted: impl Fn(&str) -> bool) -> Option<&str> {
     let lines = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
-    let mut all = lines.flat_map(|line| line.split(';')).filter_map(|it| it.trim().split_once('='));
-    all.find(|(name, _)| is_wanted(name)).map(|(_, value)| value)
+    lines.flat_map(Cookie::split_parse).flatten().find(|it| is_wanted(it.name()))?.value_raw()
 }

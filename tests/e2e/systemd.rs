@@ -135,11 +135,11 @@ fn systemd_is_notified_when_the_server_is_ready_and_when_it_stops() {
     };
     let data = tempfile::tempdir().unwrap();
     let process = Process::spawn(serve(&data).env("NOTIFY_SOCKET", &path));
-    assert_eq!(report(), "READY=1");
+    assert_eq!(report(), "READY=1\n");
     let mut server = Server::started(process, data);
     server.send_lines(&[json!({"message": "accepted"})]);
     assert_eq!(server.stop(), Some(0));
-    assert_eq!(report(), "STOPPING=1");
+    assert_eq!(report(), "STOPPING=1\n");
 }
 
 /// With `confirm_conf`, jemalloc prints each option that it sets (jemalloc(3), `opt.confirm_conf`).

@@ -1,10 +1,10 @@
 //! Parses the short texts that the program reads: times, zones, durations, sizes, paths, arguments,
-//! the events of a tail, and the files of settings and of alert rules.
+//! and the files of settings and of alert rules.
 
 use std::path::Path;
 
 use needle::fuzzing::{
-    check_settings, event_data, service_of_path, typed_duration, typed_size, typed_time,
+    check_settings, service_of_path, typed_duration, typed_size, typed_time,
     typed_zone, without_negations,
 };
 use needle_query::{LogQl, Rule, duration_of, zone_of};
@@ -81,16 +81,11 @@ fn arguments(input: &[u8]) {
     if let Some(size) = typed_size(&text) {
         same(&typed_size(&format!("{size} B")), &Some(size), "a size");
     }
-    if !text.contains('\r') {
-        let event = format!("data: {}\n\n", text.replace('\n', "\ndata: "));
-        same(&event_data(event.as_bytes()), &vec![text.to_string()], "an event");
-    }
     typed_duration(&text);
     LogQl::duration_ns(&text);
     drop(duration_of(&text));
     drop(zone_of(&text));
     drop(text.parse::<NodeRoles>());
-    drop(event_data(input));
     drop(service_of_path(Path::new(&*text)));
     // The definitions of all flags take longer than the other parsers together.
     if text.starts_with("grep ") {

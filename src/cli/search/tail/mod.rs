@@ -1,24 +1,27 @@
 //! `needle tail`: prints new records as the server accepts them.
 
 mod history;
-pub(crate) mod sse;
 
 use std::collections::HashSet;
-use std::io;
+use std::convert::Infallible;
+use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use bytes::Bytes;
 use clap::Args;
+use futures::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use sse_stream::{Sse, SseByteStream};
 
 use super::selecting::SelectingArguments;
 use crate::cli::arguments::{
     FileArguments, OutputArguments, RANGE_DEFAULT, ServerArguments, TimeArguments, TimeRange,
 };
-use crate::cli::client::{Client, Search, is_retryable, remove_refused, rows_parameter};
+use crate::cli::client::{Client, Search, is_retryable, rows_parameter};
 use crate::cli::files::{self, KeptRecords};
 use crate::cli::output::{LineKind, Printer, commas};
 use crate::cli::response_reader::Record;
@@ -26,7 +29,6 @@ use crate::cli::suggestions::print_looser;
 use crate::exit::{ExitStatus, TimedOut};
 use crate::{missing_input, terminal};
 use history::History;
-use sse::{Event, EventStream};
 
 /// Follow new records that match
 #[derive(Debug, Args)]
@@ -178,7 +180,7 @@ impl Tail {
         loop {
             let begun = Instant::now();
             let broken = match self.connect(connected) {
-                Ok(mut events) => {
+                Ok(mut body) => {
                     // After connecting, so that no record is missed between the two.
                     self.print_history()?;
                     if let Some(files) = files::named().filter(|_| !connected) {
@@ -187,7 +189,7 @@ impl Tail {
                     if std::mem::replace(&mut connected, true) && pause > RECONNECT_MIN {
                         terminal::note("connected again");
                     }
-                    match self.print(&mut events)? {
+                    match self.print(&mut body)? {
                         Some(broken) => broken,
                         None => return Ok(()),
                     }
@@ -227,7 +229,7 @@ impl Tail {
         })
     }
 
-    fn connect(&mut self, is_again: bool) -> anyhow::Result<EventStream<Box<dyn io::Read>>> {
+    fn connect(&mut self, is_again: bool) -> anyhow::Result<impl Read + use<>> {
         let mut parameters = vec![("q", self.query.clone())];
         let mut headers = vec![("accept", "text/event-stream".to_owned())];
         match &self.cursor {
@@ -236,53 +238,53 @@ impl Tail {
         }
         parameters.extend(rows_parameter(self.printer.needs_rows()));
         let client = self.client.with_silence_max(SILENCE_MAX);
-        loop {
-            let response = client.open("/api/v1/tail", &parameters, &headers)?;
-            let status = response.status();
-            if status.is_success() {
-                let body = response.into_body().into_with_config().limit(u64::MAX);
-                return Ok(EventStream::new(Box::new(body.reader())));
-            }
-            if is_again && is_retryable(status) {
-                return Err(client.unavailable(response));
-            }
-            let (_, error) = client.refusal(response);
-            if !remove_refused(&mut parameters, &error) {
-                return Err(if status.is_client_error() { error.context(Refused) } else { error });
-            }
+        let response = client.open("/api/v1/tail", &parameters, &headers)?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response.into_body().into_with_config().limit(u64::MAX).reader());
         }
+        if is_again && is_retryable(status) {
+            return Err(client.unavailable(response));
+        }
+        let (_, error) = client.refusal(response);
+        Err(if status.is_client_error() { error.context(Refused) } else { error })
     }
 
     /// Prints events until the connection ends, and says why it ended; none if the tail is done.
-    fn print(
-        &mut self,
-        events: &mut EventStream<Box<dyn io::Read>>,
-    ) -> anyhow::Result<Option<String>> {
+    fn print(&mut self, body: &mut impl Read) -> anyhow::Result<Option<String>> {
+        let (chunks, received) = futures::channel::mpsc::unbounded();
+        let mut events = SseByteStream::new(received);
+        let mut buffer = vec![0; 64 << 10];
         while !(self.ends_at_match && self.seen > 0) {
-            // Records that arrived together are flushed together.
-            if !events.has_buffered() {
-                self.printer.flush()?;
-            }
-            match events.next() {
-                Ok(Some(event)) => {
-                    let is_last = is_end_of_files(&event)?;
-                    self.event(event)?;
-                    if is_last {
-                        break;
-                    }
+            if let Some(event) = events.next().now_or_never().flatten() {
+                let event = event.context("the server sent an event that cannot be read")?;
+                let is_last = is_end_of_files(&event)?;
+                self.event(event)?;
+                if is_last {
+                    break;
                 }
-                Ok(None) => return Ok(Some("the server ended the connection".to_owned())),
+                continue;
+            }
+
+            // Records that arrived together are flushed together.
+            self.printer.flush()?;
+            let chunk = match body.read(&mut buffer) {
+                Ok(0) => return Ok(Some("the server ended the connection".to_owned())),
+                Ok(length) => Bytes::copy_from_slice(&buffer[..length]),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(_) if self.client.is_overdue() => return Err(TimedOut.into()),
                 Err(error) => return Ok(Some(format!("the connection broke ({error})"))),
-            }
+            };
+            chunks.unbounded_send(Ok::<_, Infallible>(chunk))?;
         }
         Ok(None)
     }
 
-    fn event(&mut self, event: Event) -> anyhow::Result<()> {
-        match event.name.as_str() {
-            "record" => {
-                let raw: Box<RawValue> = serde_json::from_str(&event.data)
+    fn event(&mut self, event: Sse) -> anyhow::Result<()> {
+        let data = event.data.unwrap_or_default();
+        match event.event.as_deref() {
+            Some("record") => {
+                let raw: Box<RawValue> = serde_json::from_str(&data)
                     .context("the server sent a record that cannot be read")?;
                 let is_printed = !self.printed.is_empty()
                     && self.printed.contains(&serde_json::from_str::<Record>(raw.get())?.key());
@@ -291,8 +293,8 @@ impl Tail {
                     self.seen += 1;
                 }
             }
-            "gap" => {
-                let Gap { skipped } = serde_json::from_str(&event.data)
+            Some("gap") => {
+                let Gap { skipped } = serde_json::from_str(&data)
                     .context("the server sent a gap that cannot be read")?;
                 if files::named().is_some() {
                     missing_input::note_loss();
@@ -320,13 +322,13 @@ impl Tail {
 }
 
 /// Tells the files how far the tail is. Returns whether they have no further record.
-fn is_end_of_files(event: &Event) -> anyhow::Result<bool> {
+fn is_end_of_files(event: &Sse) -> anyhow::Result<bool> {
     let position = || event.id.as_ref()?.parse().ok();
     let Some((files, position)) = files::named().zip(position()) else { return Ok(false) };
     files.note_tail_position(position);
 
     // Several records may have one position, but a heartbeat follows them all.
-    if event.name != "heartbeat" {
+    if event.event.as_deref() != Some("heartbeat") {
         return Ok(false);
     }
     files.drop_read_records()?;
