@@ -72,3 +72,20 @@ fn a_newer_format_of_the_tables_is_refused() {
     assert_eq!(refused.status.code(), Some(78));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("install the newer version"));
 }
+
+#[test]
+fn a_node_does_not_start_beside_one_of_a_release_before_the_last() {
+    let cluster = Cluster::on_files();
+    let running = cluster.node("query");
+    let set_version = |version: &str| {
+        cluster.postgres.sql(&format!("update needle.nodes set program = '{version} (2eb5297d)'"));
+    };
+    set_version("0.2.0");
+    let refused = run(&mut cluster.serve("ingest"));
+    let message = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(78), "{message}");
+    assert!(message.contains("before 0.3.0 are running") && message.contains("(0.2.0)"), "{message}");
+
+    set_version("0.10.0");
+    drop((cluster.node("ingest"), running));
+}

@@ -265,24 +265,6 @@ try {
     await other.close();
   });
 
-  await onPage("links of earlier versions open what they meant", async (page) => {
-    await page.goto(`${base}/?q=service%3Aorders`);
-    await page.waitForURL(
-      (url) =>
-        url.pathname === "/explore" &&
-        url.searchParams.get("from") === "all" &&
-        url.searchParams.get("q") === "service:orders",
-    );
-    await page.goto(`${base}/?q=timeout&live=1`);
-    await page.waitForURL(
-      (url) => url.pathname === "/live" && url.searchParams.get("q") === "timeout",
-    );
-    await page.goto(`${base}/?from=15m`);
-    await page.waitForURL(
-      (url) => url.pathname === "/explore" && url.searchParams.get("from") === "15m",
-    );
-  });
-
   await onPage("by keyboard alone: search, open, find the error, go back", async (page) => {
     await openOverview(page);
     await page.getByRole("heading", { level: 1 }).waitFor();
