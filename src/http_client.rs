@@ -1,7 +1,6 @@
 //! Creates the clients for the calls that the server makes: to receivers of alerts and to the OIDC
 //! provider.
 
-use std::error::Error;
 use std::time::Duration;
 
 use needle_storage::http_client_builder;
@@ -21,11 +20,4 @@ pub(crate) fn client_for(url: &Url) -> ClientBuilder {
         .timeout(TIMEOUT)
         .redirect(Policy::none());
     if is_this_machine(&url.origin().ascii_serialization()) { client.no_proxy() } else { client }
-}
-
-/// Why a request has failed. The text has no address, which may be a secret.
-pub(crate) fn cause_of(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let causes = std::iter::successors(Some(&error as &dyn Error), |it| (*it).source());
-    causes.last().map(ToString::to_string).unwrap_or_default()
 }

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth_setup::AuthSetup;
 use crate::exit::{ConfigError, ExitStatus};
-use crate::jobs::{AlertJob, KafkaJob, KafkaSettings, RuleFile};
+use crate::jobs::{AlertJob, KafkaJob, RuleFile, kafka_settings};
 use crate::server::{
     ErrorFormat, ListenerConfig, ProtectedRouter, RefusedSenders, ServerMetrics, SourceListener,
     peers, raise_descriptors,
@@ -404,7 +404,7 @@ impl Server {
         settings: &Settings,
         mut listeners: Listeners,
     ) -> anyhow::Result<Server> {
-        let (addresses, kafka) = (listeners.addresses()?, KafkaSettings::of(settings)?);
+        let (addresses, kafka) = (listeners.addresses()?, kafka_settings(settings)?);
         let (peers, rule_file) = (listeners.peers(settings)?, RuleFile::open(settings)?);
         let Opened { store, mut registry, tokens, has_announced } =
             open(settings, &listeners, peers.clone()).await?;

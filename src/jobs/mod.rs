@@ -6,4 +6,4 @@ mod alerts;
 mod kafka;
 
 pub(crate) use alerts::{AlertJob, RuleFile};
-pub(crate) use kafka::{KafkaJob, KafkaSettings};
+pub(crate) use kafka::{KafkaJob, kafka_settings};

@@ -14,19 +14,17 @@ use crate::settings::Settings;
 /// Has no value, so that no job can start.
 pub(crate) enum KafkaSettings {}
 
-impl KafkaSettings {
-    /// Fails if the settings name brokers or topics.
-    pub(crate) fn of(settings: &Settings) -> Result<Option<KafkaSettings>, ConfigError> {
-        let has_topic = settings.kafka_topics.iter().any(|topic| !topic.trim().is_empty());
-        if settings.kafka.is_empty() && !has_topic {
-            return Ok(None);
-        }
-        Err(ConfigError(
-            "Kafka is not supported by this build: build needle with `make build` or `make \
-             install`, or with Cargo's `--features kafka`"
-                .to_owned(),
-        ))
+/// Fails if the settings name brokers or topics.
+pub(crate) fn kafka_settings(settings: &Settings) -> Result<Option<KafkaSettings>, ConfigError> {
+    let has_topic = settings.kafka_topics.iter().any(|topic| !topic.trim().is_empty());
+    if settings.kafka.is_empty() && !has_topic {
+        return Ok(None);
     }
+    Err(ConfigError(
+        "Kafka is not supported by this build: build needle with `make build` or `make install`, \
+         or with Cargo's `--features kafka`"
+            .to_owned(),
+    ))
 }
 
 /// Has the methods that the server calls, and no value.

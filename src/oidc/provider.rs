@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use jsonwebtoken::jwk::Jwk;
 use parking_lot::Mutex;
+use needle_storage::http_error_cause;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, RequestBuilder};
 use serde::Deserialize;
@@ -14,7 +15,7 @@ use tokio::sync::Semaphore;
 use url::{Url, form_urlencoded};
 
 use crate::address::is_this_machine;
-use crate::http_client::{cause_of, client_for};
+use crate::http_client::client_for;
 
 const METADATA_LIFETIME: Duration = Duration::from_secs(300);
 const ANSWER_BYTES_MAX: usize = 1 << 20;
@@ -73,7 +74,7 @@ impl Provider {
         secret: Option<String>,
     ) -> Result<Self, String> {
         Ok(Provider {
-            client: client_for(&secure_url(issuer)?).build().map_err(cause_of)?,
+            client: client_for(&secure_url(issuer)?).build().map_err(http_error_cause)?,
             issuer: issuer.trim_end_matches('/').to_owned(),
             client_id: client_id.to_owned(),
             secret,
@@ -162,8 +163,8 @@ impl Provider {
         let _turn = self.requests.acquire().await;
         let fetched = async {
             let request = request.header(ACCEPT, "application/json");
-            let (mut response, mut body) = (request.send().await.map_err(cause_of)?, Vec::new());
-            while let Some(piece) = response.chunk().await.map_err(cause_of)? {
+            let (mut response, mut body) = (request.send().await.map_err(http_error_cause)?, Vec::new());
+            while let Some(piece) = response.chunk().await.map_err(http_error_cause)? {
                 body.extend_from_slice(&piece);
                 if body.len() > ANSWER_BYTES_MAX {
                     return Err(format!("its answer has more than {ANSWER_BYTES_MAX} bytes"));

@@ -88,5 +88,5 @@ pub use store::maintenance::{ExpiringRecords, RecordBounds, RetentionChange};
 pub use store::open::OpenError;
 pub use store::write_request::{AppendError, PreparedWrite, WriteRequest, WriteResult};
 pub use thread_priority::lower_thread_priority;
-pub use tls::{http_client_builder, tls_provider};
+pub use tls::{http_client_builder, http_error_cause, tls_provider};
 pub use wal::{BodyFormat, DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};

@@ -32,3 +32,10 @@ pub fn http_client_builder() -> ClientBuilder {
         .filter_map(|der| Certificate::from_der(&der).ok());
     Client::builder().tls_certs_only(roots)
 }
+
+/// Why a request has failed. The text has no address, which may be a secret.
+pub fn http_error_cause(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |it| (*it).source());
+    causes.last().map(ToString::to_string).unwrap_or_default()
+}

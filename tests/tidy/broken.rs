@@ -10,6 +10,7 @@ fn repository(files: &[(&str, &str)]) -> Repository {
     let manifests = [
         "Cargo.toml",
         "ingest/Cargo.toml",
+        "ingest/kafka/Cargo.toml",
         "query/Cargo.toml",
         "query/api/Cargo.toml",
         "query/language/Cargo.toml",

@@ -12,13 +12,14 @@ use crate::source::{RustFile, is_test_file};
 type Imports = BTreeMap<String, BTreeMap<(String, String), String>>;
 
 /// The source folders of the checked crates.
-const CRATES: [&str; 10] = [
+const CRATES: [&str; 11] = [
     "src",
     "query/api/src",
     "query/language/src",
     "query/sql/src",
     "query/stitch/src",
     "storage/model/src",
+    "ingest/kafka/src",
     "ingest/src",
     "query/src",
     "storage/src",

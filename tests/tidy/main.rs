@@ -18,8 +18,9 @@ use source::{RustFile, Text, is_test_file};
 /// Which crates each crate may use: `web -> query -> sql -> storage <- ingest`. The program joins
 /// them. Those that make, send or read answers also use `api`. `model`, `api`, `language` and
 /// `stitch` build without the store and DataFusion.
-const CRATE_DEPENDENCIES: [(&str, &[&str]); 10] = [
-    ("src", &["api", "ingest", "query", "storage", "web"]),
+const CRATE_DEPENDENCIES: [(&str, &[&str]); 11] = [
+    ("src", &["api", "ingest", "kafka", "query", "storage", "web"]),
+    ("kafka", &["ingest", "storage"]),
     ("ingest", &["api", "storage"]),
     // Each stands before the crate whose folder contains it.
     ("api", &["model"]),

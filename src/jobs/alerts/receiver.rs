@@ -5,13 +5,14 @@ use std::time::Duration;
 use anyhow::Context as _;
 use needle_query::{Alert, RuleState, one_line};
 use parking_lot::Mutex;
+use needle_storage::http_error_cause;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, Response, StatusCode};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::http_client::{cause_of, client_for};
+use crate::http_client::client_for;
 use crate::settings::{Destination, MessageFormat};
 
 /// Alertmanager keeps alerts only in memory. It gets those that fire at least this often.
@@ -83,7 +84,7 @@ impl Receiver {
                 }
                 Err(refusal(response).await)
             }
-            Err(error) => Err(Failure { reason: cause_of(error), ..Failure::default() }),
+            Err(error) => Err(Failure { reason: http_error_cause(error), ..Failure::default() }),
         }
     }
 }

@@ -27,7 +27,7 @@ use crate::cli::client::{profile, tls};
 use crate::cli::matches_of;
 use crate::cli::output::folder_report;
 use crate::exit::ExitStatus;
-use crate::jobs::KafkaSettings;
+use crate::jobs::kafka_settings;
 use crate::settings::{EffectiveSetting, ServeFlags, Settings, SettingsSource, effective};
 
 /// Check ports, disk, clock, limits and settings, and send a test record
@@ -258,7 +258,7 @@ pub(crate) fn run(command: &DoctorCommand) -> anyhow::Result<ExitStatus> {
 /// Checks the settings of Kafka. It only warns, because the server may run as a user who can read
 /// more files of secrets.
 fn kafka_problem(settings: &Settings) -> Option<CheckResult> {
-    let problem = KafkaSettings::of(settings).err()?.to_string();
+    let problem = kafka_settings(settings).err()?.to_string();
     let fix = "correct this, or `needle serve` does not start";
     Some(CheckResult::new("settings", CheckStatus::Warning, problem, fix))
 }

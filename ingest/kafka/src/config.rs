@@ -17,9 +17,8 @@ use regex::Regex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use super::oauth::{TokenSource, read_secret};
-use crate::exit::ConfigError;
-use crate::settings::{KafkaStart, Settings};
+use crate::oauth::{TokenSource, read_secret};
+use crate::options::KafkaOptions;
 
 /// The properties that a user may change.
 const DEFAULTS: [(&str, &str); 7] = [
@@ -58,22 +57,22 @@ const SESSION_MS_MAX: u64 = 45_000;
 const TOPIC_BYTES_MAX: usize = 249;
 
 /// What the job has to know before the server starts.
-pub(crate) struct KafkaSettings {
-    pub(super) client: ClientConfig,
-    pub(super) tokens: Option<TokenSource>,
-    pub(super) topics: Vec<Topics>,
-    pub(super) group: String,
-    pub(super) tenant: Tenant,
-    pub(super) starts_at_newest: bool,
+pub struct KafkaSettings {
+    pub(crate) client: ClientConfig,
+    pub(crate) tokens: Option<TokenSource>,
+    pub(crate) topics: Vec<Topics>,
+    pub(crate) group: String,
+    pub(crate) tenant: Tenant,
+    pub(crate) starts_at_newest: bool,
     /// In a cluster: the time after which the group gives up a silent node.
-    pub(super) session: Option<Duration>,
+    pub(crate) session: Option<Duration>,
     /// The number of brokers whose responses fit into memory at once.
-    pub(super) brokers_max: usize,
+    pub(crate) brokers_max: usize,
 }
 
 /// An entry of `--kafka-topics`: a name, or a pattern that begins with `^`.
-pub(super) struct Topics {
-    pub(super) text: String,
+pub(crate) struct Topics {
+    pub(crate) text: String,
     pattern: Option<Regex>,
 }
 
@@ -89,12 +88,12 @@ impl Topics {
         Ok(Topics { text: text.to_owned(), pattern })
     }
 
-    pub(super) fn is_pattern(&self) -> bool {
+    pub(crate) fn is_pattern(&self) -> bool {
         self.pattern.is_some()
     }
 
     /// Returns whether it means a topic. A pattern leaves out Kafka's internal ones.
-    pub(super) fn matches(&self, topic: &str) -> bool {
+    pub(crate) fn matches(&self, topic: &str) -> bool {
         match &self.pattern {
             Some(pattern) => pattern.is_match(topic) && !topic.starts_with("__"),
             None => self.text == topic,
@@ -103,18 +102,8 @@ impl Topics {
 }
 
 impl KafkaSettings {
-    /// Checks the settings and reads the files that they name. None if this node reads no topics.
-    pub(crate) fn of(settings: &Settings) -> Result<Option<KafkaSettings>, ConfigError> {
-        let has_no_topic = settings.kafka_topics.iter().all(|topic| topic.trim().is_empty());
-        match (settings.kafka.is_empty(), has_no_topic) {
-            (true, true) => Ok(None),
-            (false, false) if !settings.roles().ingest => Ok(None),
-            (false, false) => KafkaSettings::read(settings).map(Some).map_err(ConfigError),
-            _ => Err(ConfigError("Kafka needs both --kafka and --kafka-topics".to_owned())),
-        }
-    }
-
-    fn read(settings: &Settings) -> Result<KafkaSettings, String> {
+    /// Checks the settings, and reads the files that they name.
+    pub fn read(settings: &KafkaOptions<'_>) -> Result<KafkaSettings, String> {
         let mut properties = properties(settings)?;
         let mut client = ClientConfig::new();
         for (name, value) in DEFAULTS.into_iter().chain(FIXED) {
@@ -122,10 +111,10 @@ impl KafkaSettings {
         }
         client.set_log_level(RDKafkaLogLevel::Debug);
         client.set("bootstrap.servers", brokers(settings)?);
-        let group = Some(settings.kafka_group.as_str()).filter(|name| !name.is_empty());
+        let group = Some(settings.group).filter(|name| !name.is_empty());
         client.set("group.id", group.unwrap_or("needle"));
         let given_ms = properties.get("session.timeout.ms").and_then(|it| it.parse().ok());
-        let lease_ms = settings.node().map(|it| it.lease_ms.clamp(SESSION_MS_MIN, SESSION_MS_MAX));
+        let lease_ms = settings.lease_ms.map(|it| it.clamp(SESSION_MS_MIN, SESSION_MS_MAX));
         let session_ms = lease_ms.map(|lease_ms| given_ms.unwrap_or(lease_ms));
         if let Some(session_ms) = session_ms {
             client.set("session.timeout.ms", session_ms.to_string());
@@ -134,11 +123,11 @@ impl KafkaSettings {
         let tokens = set_sasl(&mut client, settings, &mut properties)?;
         let is_msk = matches!(tokens, Some(TokenSource::Msk { .. }));
         let has_tls = set_tls(&mut client, settings)? || is_msk;
-        let sasl = if settings.kafka_sasl.is_some() { "sasl_" } else { "" };
+        let sasl = if settings.sasl.is_some() { "sasl_" } else { "" };
         let transport = if has_tls { "ssl" } else { "plaintext" };
         client.set("security.protocol", format!("{sasl}{transport}"));
         client.extend(properties);
-        let brokers_max = fit_responses(&mut client, settings.storage.memory_limit_bytes);
+        let brokers_max = fit_responses(&mut client, settings.memory_limit_bytes);
         // librdkafka refuses a lower limit than that of producers (`rd_kafka_conf_finalize`).
         let fetched: Option<u32> = client.get("fetch.max.bytes").and_then(|it| it.parse().ok());
         if let Some(bytes @ ..1_000_000) = fetched {
@@ -146,15 +135,15 @@ impl KafkaSettings {
         }
         trust_the_system(&mut client);
         check(&client)?;
-        let topics = settings.kafka_topics.iter().map(|it| it.trim()).filter(|it| !it.is_empty());
-        let tenant = Tenant::new(&settings.kafka_tenant);
+        let topics = settings.topics.iter().map(|it| it.trim()).filter(|it| !it.is_empty());
+        let tenant = Tenant::new(settings.tenant);
         Ok(KafkaSettings {
             client,
             tokens,
             topics: topics.map(Topics::parse).collect::<Result<_, _>>()?,
-            group: settings.kafka_group.clone(),
+            group: settings.group.to_owned(),
             tenant: tenant.map_err(|error| format!("--kafka-tenant: {error}"))?,
-            starts_at_newest: settings.kafka_start == KafkaStart::Newest,
+            starts_at_newest: settings.starts_at_newest,
             session: session_ms.map(Duration::from_millis),
             brokers_max,
         })
@@ -176,8 +165,8 @@ fn fit_responses(client: &mut ClientConfig, memory_limit_bytes: Option<u64>) -> 
 }
 
 /// Returns the user's properties, if none of them conflicts with the job.
-fn properties(settings: &Settings) -> Result<BTreeMap<String, String>, String> {
-    let mut properties = settings.kafka_properties.clone();
+fn properties(settings: &KafkaOptions<'_>) -> Result<BTreeMap<String, String>, String> {
+    let mut properties = settings.properties.clone();
     for (name, value) in &properties {
         // librdkafka also takes the properties of topics with this prefix.
         let advice = match name.trim_start_matches("topic.") {
@@ -198,8 +187,8 @@ fn properties(settings: &Settings) -> Result<BTreeMap<String, String>, String> {
     Ok(properties)
 }
 
-fn brokers(settings: &Settings) -> Result<String, String> {
-    let addresses = Vec::from_iter(settings.kafka.iter().map(|address| address.trim()));
+fn brokers(settings: &KafkaOptions<'_>) -> Result<String, String> {
+    let addresses = Vec::from_iter(settings.brokers.iter().map(|address| address.trim()));
     let has_port = |address: &str| {
         let parts = address.rsplit_once(':');
         parts.is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
@@ -213,16 +202,16 @@ fn brokers(settings: &Settings) -> Result<String, String> {
 /// Sets the mechanism, and returns the source of its tokens if it needs some.
 fn set_sasl(
     client: &mut ClientConfig,
-    settings: &Settings,
+    settings: &KafkaOptions<'_>,
     properties: &mut BTreeMap<String, String>,
 ) -> Result<Option<TokenSource>, String> {
-    let Settings { kafka_sasl, kafka_user, kafka_password_file, .. } = settings;
+    let KafkaOptions { sasl, user, password_file, .. } = *settings;
     let of_table = properties.get("sasl.mechanism").filter(|name| *name == "OAUTHBEARER");
-    let mechanism = kafka_sasl.as_ref().or(of_table).map(|name| name.to_ascii_lowercase());
-    let tokens = match (mechanism.as_deref(), kafka_user, kafka_password_file) {
+    let mechanism = sasl.or(of_table.map(String::as_str)).map(str::to_ascii_lowercase);
+    let tokens = match (mechanism.as_deref(), user, password_file) {
         (None, None, None) => return Ok(None),
         (Some("oauthbearer"), ..) => TokenSource::of(settings, properties)?,
-        (Some("aws-msk-iam"), ..) => TokenSource::of_msk(&settings.kafka)?,
+        (Some("aws-msk-iam"), ..) => TokenSource::of_msk(settings.brokers)?,
         (Some(name), ..) if !matches!(name, "plain" | "scram-sha-256" | "scram-sha-512") => {
             return Err(format!(
                 "--kafka-sasl {name} is not supported: use plain, scram-sha-256, scram-sha-512, \
@@ -241,13 +230,13 @@ fn set_sasl(
 }
 
 /// Sets the certificates, and returns whether the settings ask for TLS.
-fn set_tls(client: &mut ClientConfig, settings: &Settings) -> Result<bool, String> {
-    let Settings { kafka_tls, kafka_ca, kafka_cert, kafka_key, .. } = settings;
-    if let Some(path) = kafka_ca {
+fn set_tls(client: &mut ClientConfig, settings: &KafkaOptions<'_>) -> Result<bool, String> {
+    let KafkaOptions { has_tls, ca, cert, key, .. } = *settings;
+    if let Some(path) = ca {
         let trusted = trust(client, &certificates(path)?);
         trusted.map_err(|error| format!("--kafka-ca cannot be used: {error}"))?;
     }
-    match (kafka_cert, kafka_key) {
+    match (cert, key) {
         (None, None) => {}
         (Some(certificate), Some(key)) => {
             client.set("ssl.certificate.pem", pem("CERTIFICATE", &certificates(certificate)?));
@@ -255,7 +244,7 @@ fn set_tls(client: &mut ClientConfig, settings: &Settings) -> Result<bool, Strin
         }
         _ => return Err("a client certificate needs both --kafka-cert and --kafka-key".to_owned()),
     }
-    Ok(*kafka_tls || kafka_ca.is_some() || kafka_cert.is_some())
+    Ok(has_tls || ca.is_some() || cert.is_some())
 }
 
 /// Makes the client trust these CAs. OpenSSL ends a chain at an intermediate one only if that is

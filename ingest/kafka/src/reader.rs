@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use needle_ingest::{KafkaMessage, KafkaRun};
 use tokio_util::sync::CancellationToken;
 
-use super::client::{Client, Event, Purpose, REQUEST_TIMEOUT};
-use super::job::{KafkaJob, Plan};
-use super::offsets::{Claim, PartitionId};
-use super::position::Position;
-use super::probe::Probe;
-use super::turns::{Broker, Turns};
+use crate::client::{Client, Event, Purpose, REQUEST_TIMEOUT};
+use crate::job::{KafkaJob, Plan};
+use crate::offsets::{Claim, PartitionId};
+use crate::position::Position;
+use crate::probe::Probe;
+use crate::turns::{Broker, Turns};
 
 /// A batch ends after this time, or with so many bytes in memory.
 const BATCH_INTERVAL: Duration = Duration::from_millis(500);
@@ -44,7 +44,7 @@ enum Ending {
     Remade,
 }
 
-pub(super) struct Reader {
+pub(crate) struct Reader {
     job: Arc<KafkaJob>,
     fetching: Client,
     control: Arc<Client>,
@@ -62,7 +62,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(
+    pub(crate) fn new(
         job: Arc<KafkaJob>,
         fetching: Client,
         control: Arc<Client>,
@@ -83,7 +83,7 @@ impl Reader {
     }
 
     /// Reads until the stop. After a failure, it begins again at the saved offsets.
-    pub(super) fn run(&mut self) {
+    pub(crate) fn run(&mut self) {
         while !self.stop.is_cancelled() && !self.job.ended.is_cancelled() {
             if let Err(error) = self.read_batch() {
                 self.job.fail("reader", &error);

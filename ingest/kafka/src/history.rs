@@ -11,13 +11,13 @@ const SPACING: i64 = 4;
 
 /// The offset and the hash of a stored message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
-pub(super) struct Mark {
-    pub(super) offset: i64,
+pub(crate) struct Mark {
+    pub(crate) offset: i64,
     hash: u32,
 }
 
 impl Mark {
-    pub(super) fn of(message: &KafkaMessage) -> Mark {
+    pub(crate) fn of(message: &KafkaMessage) -> Mark {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&message.time_ms.to_le_bytes()).update(&message.key).update(&message.value);
         let hash = *hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 bytes");
@@ -27,7 +27,7 @@ impl Mark {
 
 /// Adds messages to a history, whose oldest mark comes first. It keeps the newest message, and ever
 /// fewer of the older ones.
-pub(super) fn add(history: &mut Vec<Mark>, messages: &[KafkaMessage]) {
+pub(crate) fn add(history: &mut Vec<Mark>, messages: &[KafkaMessage]) {
     let Some(newest) = messages.last() else { return };
     let known = history.iter().map(|mark| mark.offset);
     let offsets = Vec::from_iter(known.chain(messages.iter().map(|message| message.offset)));
@@ -48,7 +48,7 @@ pub(super) fn add(history: &mut Vec<Mark>, messages: &[KafkaMessage]) {
 }
 
 /// Returns a history as a short text: the steps between its offsets, and its hashes.
-pub(super) fn encode(history: &[Mark]) -> String {
+pub(crate) fn encode(history: &[Mark]) -> String {
     let mut previous = 0;
     let steps = Vec::from_iter(history.iter().map(|mark| {
         (mark.offset - std::mem::replace(&mut previous, mark.offset), mark.hash.to_le_bytes())
@@ -57,7 +57,7 @@ pub(super) fn encode(history: &[Mark]) -> String {
 }
 
 /// Reads the text of a history. None if it is empty or damaged.
-pub(super) fn decode(text: &str) -> Option<Vec<Mark>> {
+pub(crate) fn decode(text: &str) -> Option<Vec<Mark>> {
     let bytes = STANDARD_NO_PAD.decode(text).ok()?;
     let steps: Vec<(i64, [u8; 4])> = postcard::from_bytes(&bytes).ok()?;
     let mut offset: i64 = 0;

@@ -3,15 +3,15 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::history::{self, Mark};
-use super::offsets::{Checkpoint, Claim, OffsetStore, Offsets, PartitionId, document_key};
+use crate::history::{self, Mark};
+use crate::offsets::{Checkpoint, Claim, OffsetStore, Offsets, PartitionId, document_key};
 
 /// Stands in the place of an offset, so that a node of 608b8a4 stops and logs it.
 const NOTICE: &str = "a newer version of needle reads this partition: upgrade this node";
 
 /// The document of a partition.
 #[derive(Deserialize)]
-pub(super) struct ReleasedOffsets {
+pub(crate) struct ReleasedOffsets {
     id: String,
     /// All messages before it are stored.
     next: i64,
@@ -24,7 +24,7 @@ pub(super) struct ReleasedOffsets {
 impl ReleasedOffsets {
     /// Closes the document of a partition to 608b8a4, and returns its offsets. The closed document
     /// still has them, so this can run again. In a cluster, it also closes one that is missing.
-    pub(super) fn take(
+    pub(crate) fn take(
         store: &OffsetStore,
         id: &PartitionId,
         is_cluster: bool,
@@ -41,7 +41,7 @@ impl ReleasedOffsets {
         taken.map_err(|error| error.to_string())
     }
 
-    pub(super) fn add_to(&self, offsets: &mut Offsets, id: &PartitionId) {
+    pub(crate) fn add_to(&self, offsets: &mut Offsets, id: &PartitionId) {
         offsets.set(id, Checkpoint { next: self.claimed, history: history::encode(&self.history) });
         if self.next < self.claimed {
             let ranges = vec![(id.clone(), self.next..self.claimed)];

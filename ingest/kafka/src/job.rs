@@ -16,8 +16,8 @@ use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use super::config::KafkaSettings;
-use super::offsets::{OffsetStore, PartitionId};
+use crate::config::KafkaSettings;
+use crate::offsets::{OffsetStore, PartitionId};
 
 /// The same kind of problem is logged at most so often.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -25,56 +25,56 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 type Report = dyn Fn(&Tenant, &str) + Send + Sync;
 
 /// The offsets that the brokers have of each partition, without those of open transactions.
-pub(super) type Bounds = BTreeMap<PartitionId, Range<i64>>;
+pub(crate) type Bounds = BTreeMap<PartitionId, Range<i64>>;
 
 /// The partitions of some topics, each with the broker that leads it, if one does.
-pub(super) type Leaders = BTreeMap<PartitionId, Option<i32>>;
+pub(crate) type Leaders = BTreeMap<PartitionId, Option<i32>>;
 
 needle_storage::metrics! {
     /// Metrics of the job.
-    pub(super) struct KafkaMetrics {
+    pub(crate) struct KafkaMetrics {
         /// Messages of a partition that are not stored yet.
-        pub(super) lag: Family<PartitionId, Gauge> = "needle_kafka_lag",
+        pub(crate) lag: Family<PartitionId, Gauge> = "needle_kafka_lag",
         /// Messages that Kafka has deleted before they were read.
         expired: Counter = "needle_kafka_expired_messages",
         /// Failed attempts to reach a broker, to find a topic or to keep an offset.
         errors: Counter = "needle_kafka_errors",
         /// Messages that cannot be read, whose values were saved in _needle/dead-letter.
-        pub(super) dead_letters: Counter = "needle_kafka_dead_letters",
+        pub(crate) dead_letters: Counter = "needle_kafka_dead_letters",
     }
 }
 
 /// What the planner tells the reader.
 #[derive(Clone, Default)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     /// The partitions that this node reads.
-    pub(super) partitions: BTreeSet<PartitionId>,
+    pub(crate) partitions: BTreeSet<PartitionId>,
     /// The bounds of a few seconds ago. A partition without a leader has none.
-    pub(super) bounds: Bounds,
+    pub(crate) bounds: Bounds,
     /// The leaders of up to ten seconds ago.
-    pub(super) leaders: Leaders,
+    pub(crate) leaders: Leaders,
 }
 
 /// What the reader has done since the planner last asked.
 #[derive(Default)]
-pub(super) struct Progress {
+pub(crate) struct Progress {
     /// Whether it has finished a batch, which may be empty.
-    pub(super) has_finished: bool,
+    pub(crate) has_finished: bool,
     /// The partitions whose offsets another node has changed.
-    pub(super) conflicts: BTreeSet<PartitionId>,
+    pub(crate) conflicts: BTreeSet<PartitionId>,
 }
 
 /// Reads the topics until it is stopped.
-pub(crate) struct KafkaJob {
-    pub(super) settings: KafkaSettings,
-    pub(super) ingest: Ingest,
-    pub(super) store: Arc<Store>,
-    pub(super) offsets: OffsetStore,
-    pub(super) metrics: KafkaMetrics,
-    pub(super) plan: Mutex<Arc<Plan>>,
-    pub(super) progress: Mutex<Progress>,
+pub struct KafkaJob {
+    pub(crate) settings: KafkaSettings,
+    pub(crate) ingest: Ingest,
+    pub(crate) store: Arc<Store>,
+    pub(crate) offsets: OffsetStore,
+    pub(crate) metrics: KafkaMetrics,
+    pub(crate) plan: Mutex<Arc<Plan>>,
+    pub(crate) progress: Mutex<Progress>,
     /// Is cancelled when the reader has stopped, or the server no longer waits for it.
-    pub(super) ended: CancellationToken,
+    pub(crate) ended: CancellationToken,
     runtime: Handle,
     /// Gets each problem, for the status.
     report: Box<Report>,
@@ -83,7 +83,8 @@ pub(crate) struct KafkaJob {
 }
 
 impl KafkaJob {
-    pub(crate) fn new(
+    /// A job that passes each problem to `report`, with its tenant.
+    pub fn new(
         settings: KafkaSettings,
         ingest: Ingest,
         store: &Arc<Store>,
@@ -106,7 +107,7 @@ impl KafkaJob {
     }
 
     /// Waits for a future on a thread of the job.
-    pub(super) fn block_on<T>(
+    pub(crate) fn block_on<T>(
         &self,
         work: impl Future<Output = Result<T, String>>,
     ) -> Result<T, String> {
@@ -115,7 +116,7 @@ impl KafkaJob {
     }
 
     /// Counts and reports messages that Kafka no longer has.
-    pub(super) fn count_expired(&self, id: &PartitionId, count: i64) {
+    pub(crate) fn count_expired(&self, id: &PartitionId, count: i64) {
         if count > 0 {
             self.metrics.expired.inc_by(count.unsigned_abs());
             let problem = format!("{id}: Kafka has deleted {count} messages before they were read");
@@ -124,25 +125,25 @@ impl KafkaJob {
     }
 
     /// Counts and reports a failed attempt.
-    pub(super) fn fail(&self, kind: &'static str, problem: &str) {
+    pub(crate) fn fail(&self, kind: &'static str, problem: &str) {
         self.metrics.errors.inc();
         self.warn(kind, &format!("{problem}; retrying"));
     }
 
     /// Shows a problem in the status and in the log.
-    pub(super) fn warn(&self, kind: &'static str, problem: &str) {
+    pub(crate) fn warn(&self, kind: &'static str, problem: &str) {
         (self.report)(&self.settings.tenant, problem);
         self.log(kind, problem);
     }
 
     /// Shows a rare event in the status, and logs it even if another was logged lately.
-    pub(super) fn warn_each_time(&self, problem: &str) {
+    pub(crate) fn warn_each_time(&self, problem: &str) {
         (self.report)(&self.settings.tenant, problem);
         tracing::warn!("Kafka: {problem}");
     }
 
     /// Logs a problem, unless one of its kind was logged lately.
-    pub(super) fn log(&self, kind: &'static str, problem: &str) {
+    pub(crate) fn log(&self, kind: &'static str, problem: &str) {
         let mut logged = self.logged.lock();
         if logged.get(kind).is_none_or(|last| last.elapsed() >= LOG_INTERVAL) {
             logged.insert(kind, Instant::now());

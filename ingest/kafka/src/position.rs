@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use needle_ingest::KafkaMessage;
 
-use super::history::{self, Mark};
-use super::offsets::Checkpoint;
+use crate::history::{self, Mark};
+use crate::offsets::Checkpoint;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum State {
@@ -25,13 +25,13 @@ enum State {
 
 /// The state of a partition that this node reads.
 #[derive(Debug, Default)]
-pub(super) struct Position {
+pub(crate) struct Position {
     /// What the document has, unless another node has read on.
-    pub(super) saved: Checkpoint,
+    pub(crate) saved: Checkpoint,
     /// The messages for the next batch.
-    pub(super) messages: Vec<KafkaMessage>,
+    pub(crate) messages: Vec<KafkaMessage>,
     /// The offsets that are read again, until the reader has reported them.
-    pub(super) rewound: Option<Range<i64>>,
+    pub(crate) rewound: Option<Range<i64>>,
     state: State,
     /// The offset of the first message that is new.
     next: i64,
@@ -53,20 +53,20 @@ pub(super) struct Position {
 }
 
 impl Position {
-    pub(super) fn new(saved: Checkpoint) -> Position {
+    pub(crate) fn new(saved: Checkpoint) -> Position {
         let mut history = history::decode(&saved.history).unwrap_or_default();
         history.retain(|mark| mark.offset < saved.next);
         Position { next: saved.next, history, saved, ..Position::default() }
     }
 
     /// Returns the offset that the fetch has reached. None if it has to begin again.
-    pub(super) fn fetching(&self) -> Option<i64> {
+    pub(crate) fn fetching(&self) -> Option<i64> {
         matches!(self.state, State::Checking | State::Reading).then_some(self.fetch)
     }
 
     /// Returns the offset at which the fetch has to begin again, if it has to. `start` is the
     /// offset of the partition's oldest message.
-    pub(super) fn restart(&mut self, start: Option<i64>) -> Option<i64> {
+    pub(crate) fn restart(&mut self, start: Option<i64>) -> Option<i64> {
         match (self.state, self.history.last()) {
             (State::Checking | State::Reading, _) => return None,
             (State::Skipping, _) => self.state = State::Reading,
@@ -85,14 +85,14 @@ impl Position {
     }
 
     /// Asks for a new check of the newest mark.
-    pub(super) fn check_again(&mut self) {
+    pub(crate) fn check_again(&mut self) {
         if self.state == State::Reading {
             self.state = State::Stopped;
         }
     }
 
     /// Takes the next message of the fetch.
-    pub(super) fn take(&mut self, message: KafkaMessage) {
+    pub(crate) fn take(&mut self, message: KafkaMessage) {
         let Some(expected) = self.fetching() else { return };
         self.standstill = 0;
         if message.offset < expected {
@@ -123,7 +123,7 @@ impl Position {
     }
 
     /// Moves to the position of the client, which also passes the markers of transactions.
-    pub(super) fn pass_markers(&mut self, position: i64) {
+    pub(crate) fn pass_markers(&mut self, position: i64) {
         self.passed = position;
         if self.state == State::Reading && self.has_delivered {
             self.advance(position);
@@ -131,7 +131,7 @@ impl Position {
     }
 
     /// Goes on behind a damaged batch, and returns the number of its offsets that were new.
-    pub(super) fn skip(&mut self, end: i64) -> i64 {
+    pub(crate) fn skip(&mut self, end: i64) -> i64 {
         if self.loss.is_some() {
             self.note_loss(0);
             return 0;
@@ -143,12 +143,12 @@ impl Position {
 
     /// Returns whether the partition has new messages, to judge by earlier bounds. The position of
     /// the client does not count, because a stopped fetch drops the messages that it gets.
-    pub(super) fn is_behind(&self, bounds: Option<&Range<i64>>) -> bool {
+    pub(crate) fn is_behind(&self, bounds: Option<&Range<i64>>) -> bool {
         bounds.is_some_and(|it| !it.is_empty() && self.next < it.end)
     }
 
     /// Counts a batch, and returns for how many the fetch has stood away from the partition's end.
-    pub(super) fn count_standstill(&mut self, bounds: Option<&Range<i64>>) -> u32 {
+    pub(crate) fn count_standstill(&mut self, bounds: Option<&Range<i64>>) -> u32 {
         let is_away =
             bounds.is_some_and(|it| !it.is_empty() && ![self.next, self.passed].contains(&it.end));
         self.standstill = if is_away { self.standstill + 1 } else { 0 };
@@ -156,13 +156,13 @@ impl Position {
     }
 
     /// Returns whether `apply` has work, to judge by earlier bounds.
-    pub(super) fn needs_bounds(&self, earlier: &Range<i64>) -> bool {
+    pub(crate) fn needs_bounds(&self, earlier: &Range<i64>) -> bool {
         !self.gaps.is_empty() || self.is_beyond(earlier) || self.is_before_empty(earlier)
     }
 
     /// Applies the current bounds of the partition, and returns the number of expired messages.
     /// `is_drained` says that the client holds no fetched messages.
-    pub(super) fn apply(&mut self, bounds: &Range<i64>, is_drained: bool) -> i64 {
+    pub(crate) fn apply(&mut self, bounds: &Range<i64>, is_drained: bool) -> i64 {
         let gaps = self.gaps.drain(..);
         let mut expired: i64 = gaps.map(|gap| (gap.end.min(bounds.start) - gap.start).max(0)).sum();
         if self.is_beyond(bounds) {
@@ -175,7 +175,7 @@ impl Position {
     }
 
     /// Returns the checkpoint behind `messages`, if the document needs a new one.
-    pub(super) fn checkpoint(&mut self) -> Option<Checkpoint> {
+    pub(crate) fn checkpoint(&mut self) -> Option<Checkpoint> {
         std::mem::take(&mut self.is_changed).then(|| {
             history::add(&mut self.history, &self.messages);
             Checkpoint { next: self.next, history: history::encode(&self.history) }

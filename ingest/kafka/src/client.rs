@@ -17,19 +17,19 @@ use rdkafka::message::{BorrowedMessage, Headers as _};
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientContext, Message as _, Offset, TopicPartitionList};
 
-use super::job::{Bounds, KafkaJob, Leaders};
-use super::offsets::PartitionId;
+use crate::job::{Bounds, KafkaJob, Leaders};
+use crate::offsets::PartitionId;
 
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A thread looks so often whether it has to stop.
-pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+pub(crate) const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The id of a topic that the client has not seen yet.
 const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 
 /// What a client is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     /// It lists partitions and offsets, joins the group, and commits. It fetches nothing.
     Control,
     /// It fetches all partitions of this node.
@@ -39,7 +39,7 @@ pub(super) enum Purpose {
 }
 
 /// What a poll has brought.
-pub(super) enum Event {
+pub(crate) enum Event {
     Message(PartitionId, KafkaMessage),
     /// A probe has reached the end of its partition.
     End,
@@ -50,30 +50,30 @@ pub(super) enum Event {
 
 /// What the brokers say about some topics.
 #[derive(Default)]
-pub(super) struct Listing {
-    pub(super) leaders: Leaders,
+pub(crate) struct Listing {
+    pub(crate) leaders: Leaders,
     /// The topics that may exist, but for which the brokers answer with an error.
-    pub(super) withheld: BTreeMap<String, Code>,
+    pub(crate) withheld: BTreeMap<String, Code>,
 }
 
 /// Receives the callbacks of a client during its polls.
-pub(super) struct Callbacks {
+pub(crate) struct Callbacks {
     job: Arc<KafkaJob>,
     /// The newest assignment of the group, until the planner takes it.
-    pub(super) assignment: Mutex<Option<BTreeSet<PartitionId>>>,
+    pub(crate) assignment: Mutex<Option<BTreeSet<PartitionId>>>,
     /// Whether the brokers have denied the use of the group.
-    pub(super) is_denied: AtomicBool,
+    pub(crate) is_denied: AtomicBool,
     /// Whether this node is between an assignment and the next rebalance.
-    pub(super) is_member: AtomicBool,
+    pub(crate) is_member: AtomicBool,
     /// Whether a connection has failed, until the reader resets it.
-    pub(super) was_disconnected: AtomicBool,
+    pub(crate) was_disconnected: AtomicBool,
     /// Whether a topic was deleted and made again.
-    pub(super) has_remade_topic: AtomicBool,
+    pub(crate) has_remade_topic: AtomicBool,
     /// The broker from which the client fetches each partition. With `client.rack` it may be
     /// another than the leader.
-    pub(super) brokers: Mutex<BTreeMap<PartitionId, i32>>,
+    pub(crate) brokers: Mutex<BTreeMap<PartitionId, i32>>,
     /// Whether `brokers` has changed, until the reader resets it.
-    pub(super) has_moved_partition: AtomicBool,
+    pub(crate) has_moved_partition: AtomicBool,
     damage: Mutex<Option<String>>,
 }
 
@@ -163,10 +163,10 @@ impl ConsumerContext for Callbacks {
     }
 }
 
-pub(super) struct Client(BaseConsumer<Callbacks>);
+pub(crate) struct Client(BaseConsumer<Callbacks>);
 
 impl Client {
-    pub(super) fn new(job: &Arc<KafkaJob>, purpose: Purpose) -> Result<Client, String> {
+    pub(crate) fn new(job: &Arc<KafkaJob>, purpose: Purpose) -> Result<Client, String> {
         let mut config = job.settings.client.clone();
         if purpose == Purpose::Fetch {
             let subjects = format!("metadata,topic,{}", config.get("debug").unwrap_or_default());
@@ -190,11 +190,11 @@ impl Client {
         config.create_with_context(callbacks).map(Client).map_err(|error| error.to_string())
     }
 
-    pub(super) fn callbacks(&self) -> &Callbacks {
+    pub(crate) fn callbacks(&self) -> &Callbacks {
         self.0.context()
     }
 
-    pub(super) fn poll(&self, timeout: Duration) -> Event {
+    pub(crate) fn poll(&self, timeout: Duration) -> Event {
         match self.0.poll(timeout) {
             Some(Ok(message)) => {
                 let topic = message.topic().to_owned();
@@ -207,7 +207,7 @@ impl Client {
     }
 
     /// Lists the partitions of topics. None stands for all topics.
-    pub(super) fn list<'t>(
+    pub(crate) fn list<'t>(
         &self,
         topics: impl IntoIterator<Item = Option<&'t str>>,
     ) -> Result<Listing, String> {
@@ -234,7 +234,7 @@ impl Client {
     }
 
     /// Asks for the bounds of partitions. It fails if one of their leaders does not answer.
-    pub(super) fn bounds(&self, ids: &[&PartitionId], wait: Duration) -> Result<Bounds, String> {
+    pub(crate) fn bounds(&self, ids: &[&PartitionId], wait: Duration) -> Result<Bounds, String> {
         // As times, these two offsets mean the ends (Kafka protocol guide, "ListOffsets").
         let ask = |end| {
             let found = self.0.offsets_for_times(list(ids.iter().map(|id| (*id, end))), wait);
@@ -246,7 +246,7 @@ impl Client {
     }
 
     /// Ends the fetches of partitions, and drops what they have fetched.
-    pub(super) fn stop_fetching(
+    pub(crate) fn stop_fetching(
         &self,
         is_ended: impl Fn(&PartitionId) -> bool,
     ) -> Result<(), String> {
@@ -256,7 +256,7 @@ impl Client {
     }
 
     /// Fetches partitions from these offsets on, beside the others.
-    pub(super) fn fetch_from(&self, offsets: &BTreeMap<PartitionId, i64>) -> Result<(), String> {
+    pub(crate) fn fetch_from(&self, offsets: &BTreeMap<PartitionId, i64>) -> Result<(), String> {
         self.stop_fetching(|id| offsets.contains_key(id))?;
         let offsets = list(offsets.iter().map(|(id, offset)| (id, Offset::Offset(*offset))));
         self.0.incremental_assign(&offsets).map_err(|error| error.to_string())
@@ -267,7 +267,7 @@ impl Client {
     /// A response that is on its way still goes into the client's queue, where a poll frees it.
     /// After `stop_fetching` it would stay in the queue of its partition
     /// (`rd_kafka_toppar_fetch_stop`).
-    pub(super) fn pause<'i>(
+    pub(crate) fn pause<'i>(
         &self,
         ids: impl IntoIterator<Item = &'i PartitionId>,
     ) -> Result<(), String> {
@@ -277,7 +277,7 @@ impl Client {
 
     /// Fetches paused partitions again, behind the last message that a poll has returned
     /// (`rd_kafka_toppar_pause_resume`). Nothing else ends a pause.
-    pub(super) fn resume<'i>(
+    pub(crate) fn resume<'i>(
         &self,
         ids: impl IntoIterator<Item = &'i PartitionId>,
     ) -> Result<(), String> {
@@ -286,18 +286,18 @@ impl Client {
     }
 
     /// Returns the offsets behind all that the polls have passed.
-    pub(super) fn positions(&self) -> BTreeMap<PartitionId, Option<i64>> {
+    pub(crate) fn positions(&self) -> BTreeMap<PartitionId, Option<i64>> {
         self.0.position().map(|positions| entries(&positions)).unwrap_or_default()
     }
 
     /// Joins the group for these topics.
-    pub(super) fn subscribe(&self, topics: &BTreeSet<String>) -> Result<(), String> {
+    pub(crate) fn subscribe(&self, topics: &BTreeSet<String>) -> Result<(), String> {
         let topics = Vec::from_iter(topics.iter().map(String::as_str));
         self.0.subscribe(&topics).map_err(|error| error.to_string())
     }
 
     /// Sends offsets to the group, and does not wait for the answer.
-    pub(super) fn commit<'i>(&self, offsets: impl Iterator<Item = (&'i PartitionId, i64)>) {
+    pub(crate) fn commit<'i>(&self, offsets: impl Iterator<Item = (&'i PartitionId, i64)>) {
         let offsets = list(offsets.map(|(id, offset)| (id, Offset::Offset(offset))));
         if offsets.count() > 0
             && let Err(error) = self.0.commit(&offsets, CommitMode::Async)

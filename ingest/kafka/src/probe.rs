@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use needle_ingest::KafkaMessage;
 use tokio_util::sync::CancellationToken;
 
-use super::client::{Client, Event, POLL_TIMEOUT, Purpose, REQUEST_TIMEOUT};
-use super::job::KafkaJob;
-use super::offsets::PartitionId;
+use crate::client::{Client, Event, POLL_TIMEOUT, Purpose, REQUEST_TIMEOUT};
+use crate::job::KafkaJob;
+use crate::offsets::PartitionId;
 
 /// The fetch of several ranges ends after so long without a message.
 const SILENCE: Duration = Duration::from_secs(2);
@@ -19,14 +19,14 @@ const SILENCE: Duration = Duration::from_secs(2);
 type Ranges = BTreeMap<PartitionId, Range<i64>>;
 type Messages = BTreeMap<PartitionId, Vec<KafkaMessage>>;
 
-pub(super) struct Probe {
+pub(crate) struct Probe {
     client: Client,
     job: Arc<KafkaJob>,
     stop: CancellationToken,
 }
 
 impl Probe {
-    pub(super) fn new(job: &Arc<KafkaJob>, stop: &CancellationToken) -> Result<Probe, String> {
+    pub(crate) fn new(job: &Arc<KafkaJob>, stop: &CancellationToken) -> Result<Probe, String> {
         let client = Client::new(job, Purpose::Probe)?;
         Ok(Probe { client, job: job.clone(), stop: stop.clone() })
     }
@@ -35,7 +35,7 @@ impl Probe {
     ///
     /// It first fetches several ranges at once. An error or an end does not name its topic, so it
     /// then fetches what is left of each range alone.
-    pub(super) fn read(&self, mut ranges: Ranges) -> Result<Messages, String> {
+    pub(crate) fn read(&self, mut ranges: Ranges) -> Result<Messages, String> {
         let mut read = Messages::new();
         ranges.retain(|_, range| !range.is_empty());
 
@@ -104,7 +104,7 @@ impl Probe {
 
     /// Returns the offset behind the batch at the start of a range, if it fails with this reason.
     /// librdkafka would fetch such a batch again and again, and does not tell where it ends.
-    pub(super) fn end_of_damage(
+    pub(crate) fn end_of_damage(
         &self,
         id: &PartitionId,
         mut range: Range<i64>,
@@ -128,7 +128,7 @@ impl Probe {
     }
 
     /// Counts and reports the messages of a damaged batch.
-    pub(super) fn reject(&self, id: &PartitionId, count: i64, reason: &str) {
+    pub(crate) fn reject(&self, id: &PartitionId, count: i64, reason: &str) {
         if let Ok(count @ 1..) = usize::try_from(count) {
             let problem = format!("{id}: a batch of {count} messages was rejected: {reason}");
             self.job.ingest.reject_kafka(count, &problem);

@@ -21,9 +21,9 @@ const TURN_BATCHES: u32 = 16;
 const SILENT_BATCHES: u32 = 10;
 
 /// The id of a broker. `None` stands for the partitions without a leader.
-pub(super) type Broker = Option<i32>;
+pub(crate) type Broker = Option<i32>;
 
-pub(super) struct Turns {
+pub(crate) struct Turns {
     brokers_max: usize,
     current: BTreeMap<Broker, Turn>,
     /// The other brokers. The first has waited longest.
@@ -38,17 +38,17 @@ struct Turn {
 }
 
 impl Turns {
-    pub(super) fn new(brokers_max: usize) -> Turns {
+    pub(crate) fn new(brokers_max: usize) -> Turns {
         Turns { brokers_max, current: BTreeMap::new(), waiting: VecDeque::new() }
     }
 
     /// Returns whether the partitions of a broker may be fetched.
-    pub(super) fn has_turn(&self, broker: Broker) -> bool {
+    pub(crate) fn has_turn(&self, broker: Broker) -> bool {
         self.current.contains_key(&broker)
     }
 
     /// Divides the turns among `brokers`. Those in `behind` have messages that are not read yet.
-    pub(super) fn divide(&mut self, brokers: &BTreeSet<Broker>, behind: &BTreeSet<Broker>) {
+    pub(crate) fn divide(&mut self, brokers: &BTreeSet<Broker>, behind: &BTreeSet<Broker>) {
         self.current.retain(|broker, _| brokers.contains(broker));
         self.waiting.retain(|broker| brokers.contains(broker));
         let known = BTreeSet::from_iter(self.waiting.iter().chain(self.current.keys()).copied());
@@ -75,7 +75,7 @@ impl Turns {
     }
 
     /// Counts a batch that has new messages of the brokers in `delivering`.
-    pub(super) fn count_batch(&mut self, delivering: &BTreeSet<Broker>, is_full: bool) {
+    pub(crate) fn count_batch(&mut self, delivering: &BTreeSet<Broker>, is_full: bool) {
         for (broker, turn) in &mut self.current {
             if delivering.contains(broker) {
                 turn.delivering_batches += 1;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use super::client::{Client, Listing, POLL_TIMEOUT, REQUEST_TIMEOUT};
-use super::config::Topics;
-use super::job::{Bounds, KafkaJob, Plan};
-use super::offsets::{Checkpoint, Offsets, PartitionId};
-use super::released::ReleasedOffsets;
-use super::share::Share;
+use crate::client::{Client, Listing, POLL_TIMEOUT, REQUEST_TIMEOUT};
+use crate::config::Topics;
+use crate::job::{Bounds, KafkaJob, Plan};
+use crate::offsets::{Checkpoint, Offsets, PartitionId};
+use crate::released::ReleasedOffsets;
+use crate::share::Share;
 
 /// The time between two plans.
 const PLAN_INTERVAL: Duration = Duration::from_secs(2);
@@ -22,7 +22,7 @@ const TOPICS_INTERVAL: Duration = Duration::from_secs(10);
 /// The time that the group gets for a rebalance after the session of a node has ended.
 const REBALANCE_TIME: Duration = Duration::from_secs(15);
 
-pub(super) struct Planner {
+pub(crate) struct Planner {
     job: Arc<KafkaJob>,
     client: Arc<Client>,
     listing: Listing,
@@ -35,7 +35,7 @@ pub(super) struct Planner {
 }
 
 impl Planner {
-    pub(super) fn new(job: Arc<KafkaJob>, client: Arc<Client>) -> Planner {
+    pub(crate) fn new(job: Arc<KafkaJob>, client: Arc<Client>) -> Planner {
         Planner {
             job,
             client,
@@ -48,7 +48,7 @@ impl Planner {
     }
 
     /// Plans until the job has ended.
-    pub(super) fn run(mut self) {
+    pub(crate) fn run(mut self) {
         let mut due = Instant::now();
         while !self.job.ended.is_cancelled() {
             self.client.poll(POLL_TIMEOUT);

@@ -7,29 +7,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::job::Progress;
-use super::offsets::PartitionId;
+use crate::job::Progress;
+use crate::offsets::PartitionId;
 
 #[derive(Default)]
-pub(super) struct Share {
-    pub(super) assigned: BTreeSet<PartitionId>,
+pub(crate) struct Share {
+    pub(crate) assigned: BTreeSet<PartitionId>,
     adopted: BTreeSet<PartitionId>,
     /// The offset of each partition with lag, and since when it has that offset.
     waiting: BTreeMap<PartitionId, (i64, Instant)>,
 }
 
 impl Share {
-    pub(super) fn assign(&mut self, partitions: BTreeSet<PartitionId>) {
+    pub(crate) fn assign(&mut self, partitions: BTreeSet<PartitionId>) {
         self.assigned = partitions;
         self.adopted.clear();
     }
 
-    pub(super) fn contains(&self, id: &PartitionId) -> bool {
+    pub(crate) fn contains(&self, id: &PartitionId) -> bool {
         self.assigned.contains(id) || self.adopted.contains(id)
     }
 
     /// Adopts and returns the partitions whose offset in `lagging` has not moved for `patience`.
-    pub(super) fn adopt(
+    pub(crate) fn adopt(
         &mut self,
         lagging: BTreeMap<PartitionId, i64>,
         progress: &Progress,

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
-use needle_storage::{AwsCredentialProvider, aws_credentials};
+use needle_storage::{AwsCredentialProvider, aws_credentials, http_error_cause};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rdkafka::client::OAuthToken;
+use reqwest::Client;
 use ring::{digest, hmac};
 use serde_json::Value;
 use url::Url;
 
-use crate::http_client::{cause_of, client_for};
-use crate::settings::Settings;
+use crate::options::KafkaOptions;
 
 /// The life of a token from a file, or of one whose end is unknown.
 const SHORT_LIFE_S: i64 = 10;
@@ -26,17 +26,17 @@ const MSK_LIFE_S: i64 = 300;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Where tokens come from.
-pub(super) enum TokenSource {
+pub(crate) enum TokenSource {
     /// A file that another program renews.
     File(PathBuf),
     /// An identity provider, with the grant `client_credentials` (RFC 6749, 4.4).
-    Provider { url: Url, client: String, secret: String, scope: Option<String> },
+    Provider { http: Client, url: Url, client: String, secret: String, scope: Option<String> },
     /// A signature with the keys of AWS.
     Msk { region: String, keys: AwsCredentialProvider },
 }
 
 /// Reads a file without its byte order mark and its last line break.
-pub(super) fn read_secret(path: &Path) -> Result<String, String> {
+pub(crate) fn read_secret(path: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(path);
     let text = text.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
     Ok(text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned())
@@ -44,12 +44,12 @@ pub(super) fn read_secret(path: &Path) -> Result<String, String> {
 
 impl TokenSource {
     /// Reads the settings of `oauthbearer`, and takes those of OIDC out of the properties.
-    pub(super) fn of(
-        settings: &Settings,
+    pub(crate) fn of(
+        settings: &KafkaOptions<'_>,
         properties: &mut BTreeMap<String, String>,
     ) -> Result<TokenSource, String> {
         let mut take = |name: &str| properties.remove(&format!("sasl.oauthbearer.{name}"));
-        let file = settings.kafka_password_file.as_deref();
+        let file = settings.password_file;
         let secret = file.map(read_secret).transpose()?;
         let Some(url) = take("token.endpoint.url") else {
             return Ok(TokenSource::File(PathBuf::from(file.ok_or(
@@ -60,15 +60,16 @@ impl TokenSource {
         take("method");
         let url = Url::parse(&url).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or("sasl.oauthbearer.token.endpoint.url must begin with https://")?;
-        let client = take("client.id").or(settings.kafka_user.clone());
+        let client = take("client.id").or(settings.user.map(str::to_owned));
         let (client, secret) = client.zip(take("client.secret").or(secret)).ok_or(
             "the token endpoint needs the client's id in --kafka-user, and its secret in \
              --kafka-password-file",
         )?;
-        Ok(TokenSource::Provider { url, client, secret, scope: take("scope") })
+        let http = (settings.http_client)(&url).build().map_err(http_error_cause)?;
+        Ok(TokenSource::Provider { http, url, client, secret, scope: take("scope") })
     }
 
-    pub(super) fn of_msk(brokers: &[String]) -> Result<TokenSource, String> {
+    pub(crate) fn of_msk(brokers: &[String]) -> Result<TokenSource, String> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let region = brokers.iter().find_map(|it| region_of(it)).map(str::to_owned);
         let region = region.or(variable("AWS_REGION")).or(variable("AWS_DEFAULT_REGION"));
@@ -78,14 +79,14 @@ impl TokenSource {
         Ok(TokenSource::Msk { region, keys })
     }
 
-    pub(super) async fn token(&self) -> Result<OAuthToken, String> {
+    pub(crate) async fn token(&self) -> Result<OAuthToken, String> {
         let now = Timestamp::now();
         let (token, life_s) = match self {
             TokenSource::File(path) => (read_secret(path)?.trim().to_owned(), SHORT_LIFE_S),
-            TokenSource::Provider { url, client, secret, scope } => {
+            TokenSource::Provider { http, url, client, secret, scope } => {
                 let mut form = vec![("grant_type", "client_credentials")];
                 form.extend(scope.as_deref().map(|scope| ("scope", scope)));
-                let request = client_for(url).build().map_err(cause_of)?.post(url.clone());
+                let request = http.post(url.clone());
                 let granted = grant(request.basic_auth(client, Some(secret)).form(&form)).await;
                 granted.map_err(|error| format!("the token endpoint has failed: {error}"))?
             }
@@ -103,9 +104,9 @@ impl TokenSource {
 
 /// Sends the request for a token, and returns the token with its life in seconds.
 async fn grant(request: reqwest::RequestBuilder) -> Result<(String, i64), String> {
-    let response = request.send().await.map_err(cause_of)?;
+    let response = request.send().await.map_err(http_error_cause)?;
     let status = response.status();
-    let body = response.bytes().await.map_err(cause_of)?;
+    let body = response.bytes().await.map_err(http_error_cause)?;
     let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
     let Some(token) = answer["access_token"].as_str() else {
         return Err(format!("{status}, {}", answer["error"].as_str().unwrap_or("no token")));

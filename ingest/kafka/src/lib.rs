@@ -3,6 +3,8 @@
 //! The job has two threads, each with a client of librdkafka. The `planner` finds the partitions
 //! that this node reads, and reports their lag. The `reader` stores their messages, and keeps the
 //! `offsets` in the metadata store. So a busy store delays no rebalance and no metric.
+//!
+//! It is a crate of its own, so that `needle-ingest` builds without librdkafka.
 
 mod client;
 mod config;
@@ -10,6 +12,7 @@ mod history;
 mod job;
 mod oauth;
 mod offsets;
+mod options;
 mod planner;
 mod position;
 mod probe;
@@ -25,8 +28,9 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use client::{Client, Purpose};
-pub(crate) use config::KafkaSettings;
-pub(crate) use job::KafkaJob;
+pub use config::KafkaSettings;
+pub use job::KafkaJob;
+pub use options::KafkaOptions;
 use planner::Planner;
 use reader::Reader;
 
@@ -35,7 +39,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl KafkaJob {
     /// Runs until `stop` is cancelled, and then finishes the batch that it has begun.
-    pub(crate) async fn run(self: Arc<KafkaJob>, stop: CancellationToken) {
+    pub async fn run(self: Arc<KafkaJob>, stop: CancellationToken) {
         if let Err(error) = self.run_threads(stop).await {
             tracing::error!("Kafka: {error}");
         }

@@ -22,9 +22,9 @@ use serde::{Deserialize, Serialize};
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, EncodeLabelSet, Serialize, Deserialize,
 )]
-pub(super) struct PartitionId {
-    pub(super) topic: String,
-    pub(super) partition: i32,
+pub(crate) struct PartitionId {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
 }
 
 impl fmt::Display for PartitionId {
@@ -35,37 +35,37 @@ impl fmt::Display for PartitionId {
 
 /// The document of a group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Offsets {
+pub(crate) struct Offsets {
     group: String,
     /// The entries of `--kafka-topics` to which `--kafka-start` has been applied.
-    pub(super) started: BTreeSet<String>,
+    pub(crate) started: BTreeSet<String>,
     topics: BTreeMap<String, BTreeMap<i32, Checkpoint>>,
-    pub(super) claims: Vec<Claim>,
+    pub(crate) claims: Vec<Claim>,
 }
 
 /// How far a partition has been read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Checkpoint {
+pub(crate) struct Checkpoint {
     /// Each message before this offset is stored or claimed.
-    pub(super) next: i64,
+    pub(crate) next: i64,
     /// The text of its history.
-    pub(super) history: String,
+    pub(crate) history: String,
 }
 
 /// A batch that may be stored in part.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Claim {
+pub(crate) struct Claim {
     /// A random name.
-    pub(super) id: String,
-    pub(super) ranges: Vec<(PartitionId, Range<i64>)>,
+    pub(crate) id: String,
+    pub(crate) ranges: Vec<(PartitionId, Range<i64>)>,
     /// Whether 608b8a4 has made it, whose keys have no digest.
-    pub(super) is_released: bool,
+    pub(crate) is_released: bool,
 }
 
 impl Claim {
     /// Returns the stem of the idempotency keys. It changes if compaction has removed a message,
     /// because the batch then divides into other requests, which the store must not skip.
-    pub(super) fn key(&self, runs: &[KafkaRun]) -> String {
+    pub(crate) fn key(&self, runs: &[KafkaRun]) -> String {
         if self.is_released {
             return self.id.clone();
         }
@@ -78,16 +78,16 @@ impl Claim {
 }
 
 impl Offsets {
-    pub(super) fn get(&self, id: &PartitionId) -> Option<&Checkpoint> {
+    pub(crate) fn get(&self, id: &PartitionId) -> Option<&Checkpoint> {
         self.topics.get(&id.topic)?.get(&id.partition)
     }
 
-    pub(super) fn set(&mut self, id: &PartitionId, checkpoint: Checkpoint) {
+    pub(crate) fn set(&mut self, id: &PartitionId, checkpoint: Checkpoint) {
         self.topics.entry(id.topic.clone()).or_default().insert(id.partition, checkpoint);
     }
 
     /// Returns for each partition the offset before which all messages are stored.
-    pub(super) fn stored(&self) -> BTreeMap<PartitionId, i64> {
+    pub(crate) fn stored(&self) -> BTreeMap<PartitionId, i64> {
         let mut stored = BTreeMap::new();
         for (topic, partitions) in &self.topics {
             for (&partition, checkpoint) in partitions {
@@ -102,32 +102,32 @@ impl Offsets {
 }
 
 /// Reads and writes the document of a group.
-pub(super) struct OffsetStore {
-    pub(super) metadata: Arc<dyn MetadataStore>,
-    pub(super) group: String,
+pub(crate) struct OffsetStore {
+    pub(crate) metadata: Arc<dyn MetadataStore>,
+    pub(crate) group: String,
     key: DocumentKey,
 }
 
 /// Returns the key of a document with offsets.
-pub(super) fn document_key(subject: &str, suffix: impl fmt::Display) -> DocumentKey {
+pub(crate) fn document_key(subject: &str, suffix: impl fmt::Display) -> DocumentKey {
     let name = format!("{}-{suffix}", &blake3::hash(subject.as_bytes()).to_hex()[..32]);
     let key = DocumentKind::new("kafka-offsets").and_then(|it| DocumentKey::new(None, it, &name));
     key.expect("both names are valid")
 }
 
 impl OffsetStore {
-    pub(super) fn new(metadata: Arc<dyn MetadataStore>, group: &str) -> OffsetStore {
+    pub(crate) fn new(metadata: Arc<dyn MetadataStore>, group: &str) -> OffsetStore {
         OffsetStore { metadata, group: group.to_owned(), key: document_key(group, "group") }
     }
 
-    pub(super) fn load(&self) -> Result<Offsets, String> {
+    pub(crate) fn load(&self) -> Result<Offsets, String> {
         let found = self.metadata.get(&self.key).map_err(|error| error.to_string())?;
         let offsets = found.map(|it| self.parse(&self.key, &it.content)).transpose();
         offsets.map(Option::unwrap_or_default).map_err(|error| error.to_string())
     }
 
     /// Changes the document. If another node is faster, `change` runs again.
-    pub(super) fn update<T>(&self, mut change: impl FnMut(&mut Offsets) -> T) -> Result<T, String> {
+    pub(crate) fn update<T>(&self, mut change: impl FnMut(&mut Offsets) -> T) -> Result<T, String> {
         let updated = self.metadata.update(&self.key, |content| {
             let mut offsets = match content {
                 Some(content) => self.parse(&self.key, content)?,
@@ -140,7 +140,7 @@ impl OffsetStore {
         updated.map_err(|error| error.to_string())
     }
 
-    pub(super) fn parse<T: DeserializeOwned>(
+    pub(crate) fn parse<T: DeserializeOwned>(
         &self,
         key: &DocumentKey,
         content: &[u8],
