@@ -256,7 +256,7 @@ impl QueryEngine {
                 answer.notes.extend(selection.warnings(is_empty));
                 if is_empty && !request.query.has_steps() {
                     let budget = ProbeBudget::of(context, request.suggest, began.elapsed());
-                    answer.remarks.extend(selection.offer_without_matches(budget));
+                    answer.notes.extend(selection.offer_without_matches(budget));
                 }
             }
             Ok(answer)
@@ -279,8 +279,7 @@ impl QueryEngine {
             let notes = selection.warnings(count == 0 && coverage.covered.is_none());
             Ok(CountAnswer {
                 count,
-                notes,
-                remarks: Vec::new(),
+                notes: notes.into(),
                 completeness: completeness(&coverage),
             })
         })

@@ -5,7 +5,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
-use crate::remark::Remark;
+use crate::remark::Notes;
 use crate::time::{self, Rfc3339Time};
 
 /// Numbers of records over time. Each list of counts has an entry for each bucket, in the same
@@ -24,12 +24,9 @@ pub struct HistogramAnswer {
     /// With `by`: the records that are in no group, or null if there are none.
     #[schema(required)]
     pub other: Option<OtherValues>,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -84,12 +81,9 @@ pub struct LatencyAnswer {
     pub buckets: usize,
     /// By duration, the shortest first, without gaps. A band ends at 1.4 times its beginning.
     pub bands: Vec<LatencyBand>,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// What was searched.
     pub completeness: Completeness,
 }

@@ -41,11 +41,11 @@ pub enum CompletenessState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CoveredTime {
     /// Inclusive.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub start: Option<UnixNanos>,
     /// Exclusive.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub end: Option<UnixNanos>,
 }

@@ -20,11 +20,11 @@ pub struct DeleteAnswer {
     /// The matching records by service, the most first.
     pub services: Vec<RecordsOfService>,
     /// The time of the oldest of these records.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub oldest: Option<UnixNanos>,
     /// The time of the newest of these records.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub newest: Option<UnixNanos>,
     /// In a dry run of a condition: the different texts that matched, the most frequent first.
@@ -62,11 +62,11 @@ pub struct RetentionAnswer {
     /// These records by tenant and service, the most first.
     pub services: Vec<RecordsOfService>,
     /// The time of the oldest of these records.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub oldest: Option<UnixNanos>,
     /// The time of the newest of these records.
-    #[serde(skip_serializing_if = "Option::is_none", with = "time")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "time")]
     #[schema(nullable = false, value_type = Option<Rfc3339Time>)]
     pub newest: Option<UnixNanos>,
     /// Warnings, such as rules that match no tenant or service.

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
-use crate::remark::Remark;
+use crate::remark::Notes;
 use crate::time::{self, Rfc3339Time};
 
 /// Errors in groups.
@@ -28,12 +28,9 @@ pub struct ErrorsAnswer {
     pub start: Option<UnixNanos>,
     /// Width of a bucket in nanoseconds.
     pub interval_ns: u64,
-    /// Notes on the query. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }

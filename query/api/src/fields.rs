@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
-use crate::remark::Remark;
+use crate::remark::Notes;
 
 /// The fields of matching records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -13,12 +13,9 @@ pub struct FieldsAnswer {
     pub fields: Vec<FieldSummary>,
     /// Whether some attribute keys are missing because there are too many.
     pub more: bool,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -85,12 +82,9 @@ pub struct FieldValuesAnswer {
     /// Whether these are certainly the most frequent values. If there are too many different
     /// values, a frequent one can be missing if it first occurs late.
     pub exact: bool,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -105,12 +99,9 @@ pub struct FacetsAnswer {
     /// The values of the fields in `names`, and of those that `find` has found. A field without
     /// values is left out.
     pub facets: Vec<FacetValues>,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }

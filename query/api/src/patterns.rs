@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
-use crate::remark::Remark;
+use crate::remark::Notes;
 use crate::time::{self, Rfc3339Time};
 
 /// The patterns of log messages.
@@ -29,12 +29,9 @@ pub struct PatternsAnswer {
     pub buckets_start: Option<UnixNanos>,
     /// Width of a bucket in nanoseconds. Buckets start at multiples of it since 1970, UTC.
     pub interval_ns: u64,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -2,11 +2,87 @@
 
 use needle_model::UnixNanos;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::openapi::{RefOr, Schema};
+use utoipa::{PartialSchema, ToSchema};
 
 use crate::completeness::Completeness;
 use crate::record::Record;
 use crate::time::{self, Rfc3339Time};
+
+/// The notes of an answer, each text once.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "NotesJson", into = "NotesJson")]
+pub struct Notes(Vec<Remark>);
+
+/// Notes on a query and its result, for example that no record has one of its fields.
+#[derive(Serialize, Deserialize, ToSchema)]
+struct NotesJson {
+    /// The notes as sentences. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
+    /// The same notes as data. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    remarks: Vec<Remark>,
+}
+
+impl Notes {
+    /// Adds a note, unless one has its text. A plain text is a warning.
+    pub fn push(&mut self, note: impl Into<Remark>) {
+        let note = note.into();
+        if self.0.iter().all(|known| known.text != note.text) {
+            self.0.push(note);
+        }
+    }
+
+    /// Their sentences.
+    pub fn texts(&self) -> Vec<String> {
+        self.0.iter().map(|note| note.text.clone()).collect()
+    }
+
+    /// Puts some warnings before the others.
+    pub fn prepend(&mut self, warnings: Vec<String>) {
+        let later = std::mem::replace(self, warnings.into());
+        self.extend(later.0);
+    }
+}
+
+impl<T: Into<Remark>> Extend<T> for Notes {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, notes: I) {
+        notes.into_iter().for_each(|note| self.push(note));
+    }
+}
+
+impl From<Vec<String>> for Notes {
+    fn from(warnings: Vec<String>) -> Notes {
+        let mut notes = Notes::default();
+        notes.extend(warnings);
+        notes
+    }
+}
+
+impl From<NotesJson> for Notes {
+    fn from(json: NotesJson) -> Notes {
+        Notes(json.remarks)
+    }
+}
+
+impl From<Notes> for NotesJson {
+    fn from(notes: Notes) -> NotesJson {
+        NotesJson { notes: notes.texts(), remarks: notes.0 }
+    }
+}
+
+impl PartialSchema for Notes {
+    fn schema() -> RefOr<Schema> {
+        NotesJson::schema()
+    }
+}
+
+impl ToSchema for Notes {
+    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
+        NotesJson::schemas(schemas);
+    }
+}
 
 /// A note of an answer, with what a client needs to act on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -52,6 +128,12 @@ impl Remark {
     /// A remark whose text gives a reason and then offers a query.
     pub fn offer(kind: RemarkKind, reason: &str, query: String) -> Remark {
         Remark { kind, text: format!("{reason}: try `{query}`"), query: Some(query) }
+    }
+}
+
+impl From<String> for Remark {
+    fn from(text: String) -> Remark {
+        Remark::new(RemarkKind::Warning, text)
     }
 }
 

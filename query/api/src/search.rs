@@ -6,19 +6,16 @@ use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
 use crate::record::{self, Record};
-use crate::remark::Remark;
+use crate::remark::Notes;
 
 /// The number of matching records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CountAnswer {
     /// Number of matching records.
     pub count: u64,
-    /// Warnings that the query may not mean what the user intended. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use crate::calls::TargetKind;
 use crate::completeness::Completeness;
-use crate::remark::Remark;
+use crate::remark::Notes;
 use crate::time::{self, Rfc3339Time};
 
 /// The services with matching records in the time range.
@@ -20,12 +20,9 @@ pub struct ServicesAnswer {
     pub silent: Option<Vec<ServiceSummary>>,
     /// Length of the time range in seconds.
     pub seconds: f64,
-    /// Notes on the query. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -137,12 +134,9 @@ pub struct GraphAnswer {
     pub unanswered: u64,
     /// The sample of journeys in which inferred calls were counted.
     pub inferred_from: InferredFrom,
-    /// Remarks on the query and on the result of its steps. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }
@@ -214,7 +208,7 @@ pub struct GraphEdge {
     pub kind: CallKind,
     /// With `targets`: the queues that the messages have passed, the first three by name. Absent if
     /// there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queues: Vec<String>,
     /// Whether the call is inferred from logs, because the callee sent no span for it.
     pub inferred: bool,

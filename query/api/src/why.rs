@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::completeness::Completeness;
-use crate::remark::Remark;
+use crate::remark::Notes;
 use crate::time::{self, Rfc3339Time};
 
 /// The root causes of the incidents of a time range.
@@ -39,12 +39,9 @@ pub struct WhyAnswer {
     pub requests_total: u64,
     /// The requests that were read of the newest baseline.
     pub baseline_requests: u64,
-    /// Remarks on the query, on the sample and on rare errors. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    pub notes: Notes,
     /// What was searched.
     pub completeness: Completeness,
 }

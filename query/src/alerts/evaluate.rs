@@ -53,7 +53,7 @@ pub(super) async fn find(
         let answer = causes(engine, rule, rule.query.clone(), window, timeout).await?.answer;
         let mut collector = Collector::new(rule, &known);
         collector.add_causes(answer.causes);
-        let mut notes = answer.notes;
+        let mut notes = answer.notes.texts();
         notes.extend((answer.verdict == crate::Verdict::TooLittleData).then_some(answer.summary));
         return Ok(collector.finish(time, &answer.completeness, notes));
     }
@@ -62,7 +62,7 @@ pub(super) async fn find(
     Ok(blocking(move || {
         let mut collector = Collector::new(&rule, &known);
         collector.add_rows(&table.columns, table.rows());
-        collector.finish(time, &table.completeness, table.notes.clone())
+        collector.finish(time, &table.completeness, table.notes.texts())
     })
     .await)
 }

@@ -198,7 +198,7 @@ impl Run {
             let known = known_alerts(&self.state.alerts);
             let mut collector = Collector::new(&rule, &known);
             collector.add_rows(&table.columns[1..], buckets.remove(&start).into_iter().flatten());
-            self.apply(collector.finish(self.next, &table.completeness, table.notes.clone()));
+            self.apply(collector.finish(self.next, &table.completeness, table.notes.texts()));
             if self.is_full() {
                 break;
             }

@@ -195,7 +195,7 @@ fn a_slow_release_is_found_under_new_names() {
 fn errors_that_were_always_there_get_a_note() {
     let answer = Case::of(failing("cart", 500, |_| true)).why();
     assert!(answer.causes.is_empty(), "{answer:#?}");
-    assert!(answer.notes[0].ends_with("cart in 100 % of its requests (baseline 100 %)"));
+    assert!(answer.notes.texts()[0].ends_with("cart in 100 % of its requests (baseline 100 %)"));
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn the_end_of_the_selected_requests_is_no_silence_of_their_other_services() {
     let request = WhyRequest { query: Query::parse("refused").unwrap(), ..second_hour() };
     let answer = new.ask(request, WHY_RECORDS_MAX);
     assert_eq!(answer.verdict, Verdict::TooLittleData);
-    assert!(answer.notes[0].contains("matches nothing before"), "{answer:#?}");
+    assert!(answer.notes.texts()[0].contains("matches nothing before"), "{answer:#?}");
 }
 
 #[test]
@@ -362,7 +362,7 @@ fn a_sample_gives_the_same_cause_in_every_state_of_the_store() {
     let (all, sampled) = (case.why(), case.ask(second_hour(), 5_000));
     assert_eq!((named(&sampled), all.requests_total), (named(&all), all.requests));
     assert!(
-        sampled.requests * 2 < all.requests && sampled.notes[0].contains("sample"),
+        sampled.requests * 2 < all.requests && sampled.notes.texts()[0].contains("sample"),
         "{sampled:#?}"
     );
     assert_eq!(sampled.causes[0].requests, all.causes[0].requests);
@@ -400,7 +400,7 @@ fn the_query_selects_requests_and_not_their_outcome() {
     assert_eq!(why("customer:c4").verdict, Verdict::Quiet);
     let failed = why("status:error duration>1ms");
     assert!(
-        named(&failed) == named(&case.why()) && failed.notes[0].contains("left out"),
+        named(&failed) == named(&case.why()) && failed.notes.texts()[0].contains("left out"),
         "{failed:#?}"
     );
     assert_eq!(why("customer:nobody").verdict, Verdict::TooLittleData);

@@ -14,7 +14,7 @@ use crate::output::table::Table;
 use crate::response::{
     CallsAnswer, CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer,
     FacetsAnswer, FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneyCounts,
-    JourneysAnswer, LatencyAnswer, PatternsAnswer, Remark, RemarkKind, SearchAnswer,
+    JourneysAnswer, LatencyAnswer, Notes, PatternsAnswer, SearchAnswer,
     ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
 };
 use crate::search::skipped::SkippedRecords;
@@ -112,21 +112,11 @@ impl Report {
         &self,
         answer: Result<T, QueryError>,
     ) -> Result<T, QueryError> {
-        let mut notes = self.take_notes();
+        let warnings = self.take_notes();
         let Entries { mut coverage, error, .. } = std::mem::take(&mut *self.0.lock());
         let mut answer = error.map_or(answer, Err)?;
-        let Annotations { notes: own_notes, remarks, completeness } = answer.annotations();
-
-        // An answer has each note twice: as a sentence, and as data. A note that the route has not
-        // given a kind is a warning.
-        add_new(&mut notes, std::mem::take(own_notes));
-        add_new(&mut notes, remarks.iter().map(|remark| remark.text.clone()).collect());
-        let as_data = |note: &String| {
-            let known = remarks.iter().find(|remark| remark.text == *note).cloned();
-            known.unwrap_or_else(|| Remark::new(RemarkKind::Warning, note))
-        };
-        *remarks = notes.iter().map(as_data).collect();
-        *own_notes = notes;
+        let Annotations { notes, completeness } = answer.annotations();
+        notes.prepend(warnings);
 
         coverage.failures.retain(|failure| !completeness.reasons.contains(failure));
         if !coverage.failures.is_empty() {
@@ -140,8 +130,7 @@ impl Report {
 
 /// What an answer says about itself.
 pub(super) struct Annotations<'a> {
-    notes: &'a mut Vec<String>,
-    remarks: &'a mut Vec<Remark>,
+    notes: &'a mut Notes,
     pub(super) completeness: &'a mut Completeness,
 }
 
@@ -158,8 +147,8 @@ pub(super) trait Answer: Send + 'static {
 
 impl Answer for Table {
     fn annotations(&mut self) -> Annotations<'_> {
-        let Self { notes, remarks, completeness, .. } = self;
-        Annotations { notes, remarks, completeness }
+        let Self { notes, completeness, .. } = self;
+        Annotations { notes, completeness }
     }
 
     fn response_bytes(&self) -> usize {
@@ -169,8 +158,8 @@ impl Answer for Table {
 
 impl Answer for FieldValuesAnswer {
     fn annotations(&mut self) -> Annotations<'_> {
-        let Self { notes, remarks, completeness, .. } = self;
-        Annotations { notes, remarks, completeness }
+        let Self { notes, completeness, .. } = self;
+        Annotations { notes, completeness }
     }
 
     fn response_bytes(&self) -> usize {
@@ -182,8 +171,7 @@ macro_rules! answers {
     ($($answer:ty),*) => {$(
         impl Answer for $answer {
             fn annotations(&mut self) -> Annotations<'_> {
-                let Self { notes, remarks, completeness, .. } = self;
- Annotations { notes, remarks, completeness }
+                Annotations { notes: &mut self.notes, completeness: &mut self.completeness }
             }
         }
     )*};

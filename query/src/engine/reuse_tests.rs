@@ -163,7 +163,7 @@ async fn answers(engine: &QueryEngine, tenant: &Tenant, scope: &Scope) -> Vec<St
         let query = Query::parse(&format!("{} | {steps}", query.text())).unwrap();
         let request = AggregateRequest { query, start, end, zone: None, approximate: false };
         let table = engine.aggregate(tenant, request).await.unwrap();
-        all.push(format!("{steps}: {:#?}", (texts(&table), &table.notes, &table.remarks)));
+        all.push(format!("{steps}: {:#?}", (texts(&table), &table.notes)));
     }
     let table = engine.sql(tenant, STATEMENT.to_owned()).await.unwrap();
     all.push(format!("{:#?}", texts(&table)));

@@ -60,7 +60,7 @@ impl QueryContext {
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes =
             [self.notes(query, &query.tested_fields(), (*start, *end), table.is_empty()), notes]
-                .concat();
+                .concat().into();
         Ok(table)
     }
 
@@ -87,11 +87,11 @@ impl QueryContext {
         let mut table = Table::new(rows, completeness(&reader.coverage()));
         table.notes =
             [self.notes(query, &query.tested_fields(), (*start, *end), table.is_empty()), notes]
-                .concat();
+                .concat().into();
         table.notes.extend(series.note);
         table.percentiles_exact = series.exact;
         if !series.exact {
-            table.remarks.push(Remark::new(RemarkKind::Approximate, APPROXIMATE_NOTE));
+            table.notes.push(Remark::new(RemarkKind::Approximate, APPROXIMATE_NOTE));
         }
         Ok(Some(table))
     }

@@ -221,13 +221,12 @@ pub(crate) fn page_of<'a>(
     let note = limits.first().map(|first| {
         format!("partial journeys on this page: {}, such as this one: {first}", limits.len())
     });
-    let (notes, completeness) = (note.into_iter().collect(), completeness(&coverage));
+    let (notes, completeness) = (Vec::from_iter(note), completeness(&coverage));
     Ok(JourneysAnswer {
         journeys,
         next_cursor: None,
         has_others,
-        notes,
-        remarks: Vec::new(),
+        notes: notes.into(),
         completeness,
     })
 }

@@ -20,9 +20,7 @@ pub struct SearchAnswer {
     pub next_cursor: Option<String>,
     /// Warnings that the query may not mean what the user intended, for example because no record
     /// has one of its fields.
-    pub notes: Vec<String>,
-    /// The same notes as data.
-    pub remarks: Vec<Remark>,
+    pub notes: Notes,
     /// Which data was searched.
     pub completeness: Completeness,
 }

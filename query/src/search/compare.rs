@@ -21,7 +21,7 @@ use crate::error::QueryError;
 use crate::language::{is_beside_status, is_on_status_of_logs};
 use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
 use crate::output::completeness::completeness;
-use crate::response::{
+use crate::response::{Notes, 
     CompareAnswer, CompareRequest, FieldDifference, SkippedField, ValueDifference,
 };
 use crate::services::requests;
@@ -166,8 +166,7 @@ impl ComparePlan {
             baseline_total,
             skipped,
             more,
-            notes: Vec::new(),
-            remarks: Vec::new(),
+            notes: Notes::default(),
             completeness: completeness(&coverage),
         }
     }

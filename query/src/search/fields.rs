@@ -11,7 +11,7 @@ use crate::error::QueryError;
 use crate::language;
 use crate::limits::{VALUES, VALUES_MAX};
 use crate::output::completeness::completeness;
-use crate::response::{
+use crate::response::{Notes, 
     FieldPlace, FieldSummary, FieldType, FieldValue, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer,
 };
@@ -84,8 +84,7 @@ pub(crate) fn answer(counts: FieldCounts, coverage: &Coverage) -> FieldsAnswer {
     FieldsAnswer {
         fields,
         more: counts.more,
-        notes: Vec::new(),
-        remarks: Vec::new(),
+        notes: Notes::default(),
         completeness: completeness(coverage),
     }
 }
@@ -226,8 +225,7 @@ impl ValuesPlan {
             other: cut.iter().map(|it| it.count).sum::<u64>() + unlike + beyond,
             without,
             exact: counts.overflow.is_empty(),
-            notes: Vec::new(),
-            remarks: Vec::new(),
+            notes: Notes::default(),
             completeness: completeness(&counts.coverage),
         }
     }

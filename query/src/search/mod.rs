@@ -23,7 +23,7 @@ use crate::error::QueryError;
 use crate::limits::SEARCH_LIMIT_MAX;
 use crate::output::completeness::completeness;
 use crate::response::cursor;
-use crate::response::{Order, SearchAnswer, SearchRequest};
+use crate::response::{Notes, Order, SearchAnswer, SearchRequest};
 
 /// The search that a request describes.
 pub(crate) fn plan(request: &SearchRequest, predicate: Predicate) -> Result<Search, QueryError> {
@@ -93,8 +93,7 @@ pub(crate) fn answer(found: FoundRecords, order: Order) -> SearchAnswer {
     SearchAnswer {
         next_cursor: end.map(|place| cursor::of_record(order, place)),
         records: found.records,
-        notes: Vec::new(),
-        remarks: Vec::new(),
+        notes: Notes::default(),
         completeness: completeness(&found.coverage),
     }
 }

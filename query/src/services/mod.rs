@@ -63,7 +63,7 @@ pub(crate) fn answer(
     let mut services: Vec<ServiceSummary> = stats.services.into_iter().map(summary).collect();
     services.sort_by(|a, b| a.name.cmp(&b.name));
     notes.extend(note_on_unmatched_requests(&services));
-    Ok(ServicesAnswer { services, silent: None, seconds, notes, remarks: Vec::new(), completeness })
+    Ok(ServicesAnswer { services, silent: None, seconds, notes: notes.into(), completeness })
 }
 
 /// A query may match records of a service, but none of those that stand for its requests.

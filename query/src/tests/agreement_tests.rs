@@ -36,7 +36,7 @@ const NUMBERS: [&str; 5] = ["1", "2", "1.5", "-3", "9"];
 
 /// The count of an answer, and the number of skipped values in its notes.
 fn outcome(table: &crate::Table) -> (u64, u64) {
-    let notes = table.notes.iter().filter(|note| note.contains(" of `v` w"));
+    let notes = table.notes.texts().into_iter().filter(|note| note.contains(" of `v` w"));
     let skipped = notes.filter_map(|note| note.split(' ').next()?.parse::<u64>().ok());
     (texts(table)[0][0].parse().expect("a count"), skipped.sum())
 }

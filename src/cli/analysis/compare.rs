@@ -58,7 +58,7 @@ pub(crate) fn run(command: &CompareCommand) -> anyhow::Result<ExitStatus> {
         client.ask_allowing_part("/api/v1/compare", &parameters)?;
     rows::print(output, &rows::parse::<FieldDifference>(&answer.rows)?, |rows, _| table(rows))?;
     notes(command, &answer);
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.fields.is_empty(), &answer.completeness, *allow_partial))
 }
 

@@ -70,8 +70,8 @@ pub(crate) fn run(command: &ErrorsCommand) -> anyhow::Result<ExitStatus> {
     if time.is_empty() && files::named().is_none() {
         output.note("looked at the last hour (--since changes that)");
     }
-    output.notes(&answer.notes);
-    print_beside_errors(&client, &search, &answer.notes, output);
+    output.notes(&answer.notes.texts());
+    print_beside_errors(&client, &search, &answer.notes.texts(), output);
     Ok(verdict(listed > 0, &answer.completeness, *allow_partial))
 }
 

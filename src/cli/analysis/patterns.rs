@@ -79,7 +79,7 @@ pub(crate) fn print(
             different messages: narrow the query"
         ));
     }
-    arguments.notes(&answer.notes);
+    arguments.notes(&answer.notes.texts());
     Ok(verdict(!found.is_empty(), &answer.completeness, allow_partial))
 }
 

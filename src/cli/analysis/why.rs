@@ -69,7 +69,7 @@ pub(crate) fn run(command: &WhyCommand) -> anyhow::Result<ExitStatus> {
     if time.is_empty() && files::named().is_none() {
         output.note("looked at the last hour (--since changes that)");
     }
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.causes.is_empty(), &answer.completeness, *allow_partial))
 }
 

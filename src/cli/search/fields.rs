@@ -56,7 +56,7 @@ fn list_fields(
     if answer.more {
         output.note("not all fields are listed: narrow them with --query or --since");
     }
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.fields.is_empty(), &answer.completeness, *allow_partial))
 }
 
@@ -85,7 +85,7 @@ fn list_values(
             with --query or --since",
         );
     }
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.values.is_empty(), &answer.completeness, *allow_partial))
 }
 

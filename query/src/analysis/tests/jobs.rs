@@ -172,7 +172,7 @@ fn a_few_new_errors_after_a_short_past_with_rejections_are_chance() {
     };
     let answer = Case::with(&Vec::from_iter((0..1_200).flat_map(logs))).why();
     assert!(answer.causes.is_empty(), "{answer:#?}");
-    assert!(answer.notes.iter().any(|note| note.contains("invalid date")), "{answer:#?}");
+    assert!(answer.notes.texts().iter().any(|note| note.contains("invalid date")), "{answer:#?}");
 }
 
 #[test]

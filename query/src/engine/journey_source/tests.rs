@@ -266,7 +266,7 @@ fn a_note_names_a_listed_id_that_several_requests_have() {
     let mut shop = Shop::default();
     shop.log("web", 0, "").request("req-1a").log("web", 86_400_000, "").request("req-1a");
     let pages = newest(&TestStore::of_records(&shop.records), "", 10);
-    assert!(pages[0].notes[0].contains("req-1a does not identify one request"));
+    assert!(pages[0].notes.texts()[0].contains("req-1a does not identify one request"));
 }
 
 #[test]
@@ -447,7 +447,7 @@ fn an_attribute_journey_id_keeps_its_name_in_sql() {
         let (engine, tenant) = (store.engine(), Tenant::default());
         let table = store.runtime.block_on(engine.sql(&tenant, statement.to_owned()));
         let table = table.expect("an answer");
-        assert_eq!((texts(&table).concat().concat(), table.notes.len()), (value.to_owned(), notes));
+        assert_eq!((texts(&table).concat().concat(), table.notes.texts().len()), (value.to_owned(), notes));
     }
 }
 

@@ -93,10 +93,10 @@ fn sorted_records_have_one_page_that_says_whether_more_match() {
     let (store, text) = (store(), format!("took {TOOK} | sort -ms"));
     let all = ask!(store, search, SearchRequest { order: Order::Ascending, ..search(&text, 4) });
     let all = all.unwrap();
-    assert_eq!((attributes(&all.records, "ms").as_str(), all.notes), ("90 20 7 3", vec![]));
+    assert_eq!((attributes(&all.records, "ms").as_str(), all.notes.texts()), ("90 20 7 3", vec![]));
     let some = ask!(store, search, search(&text, 2)).unwrap();
     assert_eq!((attributes(&some.records, "ms").as_str(), some.next_cursor), ("90 20", None));
-    assert!(some.notes[0].contains("more than these 2 records"), "{:?}", some.notes);
+    assert!(some.notes.texts()[0].contains("more than these 2 records"), "{:?}", some.notes.texts());
 }
 
 #[test]

@@ -198,8 +198,7 @@ impl QueryEngine {
                 .with(&format!("{condition} | where journey({})", scope.query.records_text()));
         }
         let note = "the steps of the query do not apply to the records of other services";
-        plan.notes = vec![note.to_owned()];
-        plan.remarks = vec![needle_api::Remark::new(needle_api::RemarkKind::Warning, note)];
+        plan.notes.push(note.to_owned());
         scope.with(condition)
     }
 }

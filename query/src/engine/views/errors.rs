@@ -90,8 +90,7 @@ impl QueryEngine {
                 total_requests,
                 start: buckets.map(|buckets| buckets.first),
                 interval_ns: buckets.map_or(0, |buckets| buckets.width_ns),
-                notes,
-                remarks: Vec::new(),
+                notes: notes.into(),
                 completeness: completeness(&context.snapshot.coverage_of_parts()),
             })
         })

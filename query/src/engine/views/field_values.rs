@@ -13,7 +13,7 @@ use crate::language::{Query, quoted_text};
 use crate::limits::{ACROSS_RECORDS_MAX, COLUMNS_MAX};
 use crate::output::completeness::completeness;
 use crate::output::row::RowMaker;
-use crate::response::{JourneysAnswer, Remark, RemarkKind, Scope, SearchAnswer};
+use crate::response::{JourneysAnswer, Scope, SearchAnswer};
 use crate::search::samples::SampleReader;
 
 impl QueryEngine {
@@ -64,7 +64,7 @@ impl QueryEngine {
                     fields[owner].extend(value);
                 }
             }
-            add_warnings(&mut answer, samples.notes());
+            answer.notes.extend(samples.notes());
             Ok((answer, fields))
         })
         .await
@@ -94,17 +94,11 @@ impl QueryEngine {
                 let row = found.records.iter().find_map(|record| rows.reasons(record));
                 journey.matched = row.map(|row| samples.fit_row(row)).transpose()?;
             }
-            add_warnings(&mut answer, samples.notes());
+            answer.notes.extend(samples.notes());
             Ok(answer)
         })
         .await
     }
-}
-
-fn add_warnings(answer: &mut JourneysAnswer, mut notes: Vec<String>) {
-    notes.retain(|note| !answer.notes.contains(note));
-    answer.remarks.extend(notes.iter().map(|note| Remark::new(RemarkKind::Warning, note)));
-    answer.notes.extend(notes);
 }
 
 /// Refuses too many names of a client.

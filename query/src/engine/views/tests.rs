@@ -167,10 +167,10 @@ fn a_search_for_the_name_of_a_pod_suggests_its_field() {
     for (query, meant) in
         [("paid shop-7d9f-x2x", "`paid k8s.pod.name:shop-7d9f-x2x`"), ("shop", "`service:shop`")]
     {
-        let notes = store.search(query).notes;
+        let notes = store.search(query).notes.texts();
         assert!(notes.len() == 1 && notes[0].ends_with(meant), "{notes:?}");
     }
-    assert_eq!(store.search("refused shop-7d9f-x2x").notes, [""; 0]);
+    assert_eq!(store.search("refused shop-7d9f-x2x").notes.texts(), [""; 0]);
 }
 
 #[test]

@@ -24,9 +24,7 @@ pub struct Table {
     /// Which data was searched.
     pub completeness: Completeness,
     /// Warnings, for example that no record has one of the fields.
-    pub notes: Vec<String>,
-    /// The same notes as data.
-    pub remarks: Vec<needle_api::Remark>,
+    pub notes: needle_api::Notes,
     /// Whether its percentiles are exact. If not, their error is up to 0.4 %.
     pub percentiles_exact: bool,
     rows: Rows,
@@ -50,8 +48,7 @@ impl Table {
         Table {
             columns,
             completeness,
-            notes: Vec::new(),
-            remarks: Vec::new(),
+            notes: needle_api::Notes::default(),
             percentiles_exact: true,
             rows,
         }

@@ -58,7 +58,7 @@ pub(super) fn answer(
     if let Some(target) = request.target.as_ref().filter(|_| total == 0) {
         notes.push(format!("no call has the target {target}: the list of all calls has the names"));
     }
-    CallsAnswer { calls, total, targets, notes, ..CallsAnswer::default() }
+    CallsAnswer { calls, total, targets, notes: notes.into(), ..CallsAnswer::default() }
 }
 
 /// The notes on duplicate statements, and on the limit of entries.

@@ -97,7 +97,7 @@ fn calls_beyond_the_limit_of_labels_count_for_their_target() {
     (2..all + 2).for_each(|id| statement(&mut shop, id, 1, &format!("SELECT a FROM t{id}")));
     let answer = calls(&TestStore::of_records(&shop.records), None);
     assert_eq!((answer.targets[0].calls, answer.total), (all, CALL_ENTRIES_MAX));
-    assert_eq!((answer.calls[0].label.as_str(), answer.notes.len()), ("", 1));
+    assert_eq!((answer.calls[0].label.as_str(), answer.notes.texts().len()), ("", 1));
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_statement_that_instrumentations_repeat_counts_once_in_calls_journeys_and_th
         let [listed] = &answer.calls[..] else { panic!("{answer:?}") };
         assert_eq!([listed.calls, listed.errors], [31, 3]);
         // The other spans of the driver name another target.
-        assert_eq!([count(&store, &listed.query), answer.notes.len()], [33, 1]);
+        assert_eq!([count(&store, &listed.query), answer.notes.texts().len()], [33, 1]);
         let journey = shop.stitched();
         assert_eq!([journey.targets[0].calls, journey.targets[0].errors], [31, 3]);
         assert_eq!((journey.targets.len(), journey.groups[0].count), (1, 31));

@@ -11,7 +11,7 @@ use super::GraphScope;
 use super::sample::{JourneySample, Population};
 use crate::journey::neighbors::NeighborReader;
 use crate::output::completeness::completeness;
-use crate::response::{Journey, TimeSpentAnswer, TimeSpentStep};
+use crate::response::{Notes, Journey, TimeSpentAnswer, TimeSpentStep};
 use crate::rollups::reader::Reader;
 use crate::stitch::StitchOptions;
 
@@ -39,8 +39,7 @@ pub(crate) fn answer(
         steps: steps.into_answer(),
         journeys,
         total_ns,
-        notes: Vec::new(),
-        remarks: Vec::new(),
+        notes: Notes::default(),
         completeness: completeness(&reader.coverage()),
     })
 }

@@ -306,11 +306,11 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
     let store = records.stored();
     let in_table = |text: &str| {
         let request = AggregateRequest { query: Query::parse(text).unwrap(), ..Default::default() };
-        store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request)).unwrap().notes
+        store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request)).unwrap().notes.texts()
     };
     let notes = store.run_in_every_state(|_| {
-        let of_services = services(&store, "", (None, None)).notes;
-        assert_eq!(store.count("is:failed").notes, of_services);
+        let of_services = services(&store, "", (None, None)).notes.texts();
+        assert_eq!(store.count("is:failed").notes.texts(), of_services);
         assert_eq!(in_table("is:failed | count() by service"), of_services);
         of_services
     });
@@ -318,7 +318,7 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
     let expected = "differ: differs (8 of 100 lines failed, 6 of 100 spans), \
                     errors-kept (0 of 30 lines failed, 1 of 1 spans);";
     assert!(note.contains(expected), "{note}");
-    assert!(store.count("service:agrees is:failed").notes.is_empty());
+    assert!(store.count("service:agrees is:failed").notes.texts().is_empty());
     let appended = "service:agrees | count() | append (service:agrees is:failed | count())";
     assert!(in_table(appended).is_empty());
 }
@@ -395,8 +395,8 @@ fn a_query_that_matches_no_request_of_a_service_gets_a_note() {
     records.of("mail", 1).log("req-7f3a9c1e", 0, false, "tier='free'");
     records.of("mail", 2).log("req-7f3a9c1e", 0, false, "duration_ms=5");
     let store = records.stored();
-    assert!(services(&store, "", (None, None)).notes.is_empty());
-    assert!(services(&store, "tier:free", (None, None)).notes[0].contains("records of mail"));
+    assert!(services(&store, "", (None, None)).notes.texts().is_empty());
+    assert!(services(&store, "tier:free", (None, None)).notes.texts()[0].contains("records of mail"));
     let suggested = services(&store, "is:request | where journey(tier:free)", (None, None));
     assert_eq!(suggested.services[0].requests, 1);
 }
@@ -445,7 +445,7 @@ fn services_beyond_the_limit_are_reported_and_known_ones_are_still_counted() {
 #[test]
 fn the_fields_of_access_lines_cause_no_warning() {
     let count = shop().count("is:failed service:(mail OR nginx)");
-    assert_eq!((count.count, count.notes), (3, Vec::new()));
+    assert_eq!((count.count, count.notes.texts()), (3, Vec::new()));
 }
 
 #[test]

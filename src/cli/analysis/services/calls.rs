@@ -42,7 +42,7 @@ pub(super) fn run(
         let listed = answer.calls.len();
         output.note(&format!("showing {listed} of {} (--limit shows more)", answer.total));
     }
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.calls.is_empty(), &answer.completeness, *allow_partial))
 }
 

@@ -35,7 +35,7 @@ pub(super) fn run(
     for note in notes(&graph) {
         output.note(&note);
     }
-    output.notes(&graph.notes);
+    output.notes(&graph.notes.texts());
     Ok(verdict(!graph.edges.is_empty(), &graph.completeness, *allow_partial))
 }
 

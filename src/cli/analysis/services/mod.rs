@@ -88,7 +88,7 @@ pub(crate) fn run(command: &ServicesCommand) -> anyhow::Result<ExitStatus> {
     let answer: Received<ServicesAnswer> =
         client.ask_allowing_part("/api/v1/services", &parameters)?;
     rows::print(output, &rows::parse(&answer.rows)?, table)?;
-    output.notes(&answer.notes);
+    output.notes(&answer.notes.texts());
     Ok(verdict(!answer.services.is_empty(), &answer.completeness, *allow_partial))
 }
 

@@ -330,10 +330,11 @@ fn count(
         printer.output.line(&count.count.to_string())?;
     }
     printer.flush()?;
-    command.output.notes(&count.notes);
+    let notes = count.notes.texts();
+    command.output.notes(&notes);
     if !count.completeness.is_partial() {
         let printed =
-            Printed { has_matches: count.count > 0, notes: &count.notes, names_time: false };
+            Printed { has_matches: count.count > 0, notes: &notes, names_time: false };
         notes::print(command, client, typed, &printed);
     }
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))

@@ -40,7 +40,7 @@ pub(super) async fn search(call: Call) -> Result<String, ApiError> {
     if answer.next_cursor.is_some() {
         text.remark("truncated: more records match; an earlier until shows older ones");
     }
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }
 
 /// The message of a record, its attributes, and where it comes from.
@@ -71,7 +71,7 @@ async fn table(call: Call) -> Result<String, ApiError> {
         text.row(row.iter().zip(&table.columns).map(|(cell, column)| cell_text(cell, column)));
     }
     text.limited(limit, table.len(), "rows");
-    Ok(text.finish(&table.notes, &table.completeness))
+    Ok(text.finish(&table.notes.texts(), &table.completeness))
 }
 
 pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
@@ -100,5 +100,5 @@ pub(super) async fn patterns(call: Call) -> Result<String, ApiError> {
     if answer.beyond > 0 {
         text.remark(&format!("truncated: {} logs have no pattern; too many differ", answer.beyond));
     }
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }

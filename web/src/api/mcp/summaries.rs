@@ -29,7 +29,7 @@ pub(super) async fn why(call: Call) -> Result<String, ApiError> {
     text.line(&answer.summary);
     answer.causes.iter().take(limit).for_each(|cause| write_cause(&mut text, cause));
     text.limited(limit, answer.causes.len(), "causes");
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }
 
 fn write_cause(text: &mut Text, cause: &Cause) {
@@ -123,7 +123,7 @@ pub(super) async fn services(call: Call) -> Result<String, ApiError> {
         text.row(cells.chain([time_text(service.last_seen)]));
     }
     text.limited(limit, answer.services.len(), "services");
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }
 
 pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
@@ -142,7 +142,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
         if !answer.exact {
             text.remark("there are too many values to be sure that these are the most frequent");
         }
-        return Ok(text.finish(&answer.notes, &answer.completeness));
+        return Ok(text.finish(&answer.notes.texts(), &answer.completeness));
     }
     let answer = call.within(engine.fields(tenant, of)).await?;
     text.row(["field", "records", "types"]);
@@ -154,7 +154,7 @@ pub(super) async fn fields(call: Call) -> Result<String, ApiError> {
     if answer.more {
         text.remark("truncated: the records have too many different fields");
     }
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }
 
 pub(super) async fn compare(call: Call) -> Result<String, ApiError> {
@@ -190,7 +190,7 @@ pub(super) async fn compare(call: Call) -> Result<String, ApiError> {
         let names = Vec::from_iter(answer.skipped.iter().map(|it| it.field.as_str()));
         text.remark(&format!("not compared: {}", names.join(", ")));
     }
-    Ok(text.finish(&answer.notes, &answer.completeness))
+    Ok(text.finish(&answer.notes.texts(), &answer.completeness))
 }
 
 fn percent(share: f64) -> String {

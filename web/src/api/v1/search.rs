@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use needle_api::record::{Attributes, Record};
-use needle_api::{Completeness, CountAnswer, Remark, otlp};
+use needle_api::{Completeness, CountAnswer, Notes, otlp};
 use needle_query::{self as query, RowMaker};
 use serde::{Serialize, Serializer};
 use utoipa::ToSchema;
@@ -24,12 +24,9 @@ pub(crate) struct SearchAnswer {
     /// time that is not covered.
     #[schema(required)]
     next_cursor: Option<String>,
-    /// Warnings that the query may not mean what the user intended. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    remarks: Vec<Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    notes: Notes,
     /// Which data was searched.
     completeness: Completeness,
 }
@@ -108,7 +105,7 @@ pub(crate) async fn count(
 impl SearchAnswer {
     /// The JSON form of an answer, with rows if there is a maker for them.
     fn of(answer: query::SearchAnswer, rows: Option<&RowMaker>) -> SearchAnswer {
-        let query::SearchAnswer { records, next_cursor, notes, remarks, completeness } = answer;
+        let query::SearchAnswer { records, next_cursor, notes, completeness } = answer;
         let convert = |record| match rows {
             Some(rows) => rows.record(record),
             None => Record::from(record),
@@ -116,7 +113,7 @@ impl SearchAnswer {
         let mut records = Vec::from_iter(records.into_iter().map(convert));
         query::put_usual_pairs_last(&mut records);
         let records = PageRecords { all: records, is_otlp: false };
-        SearchAnswer { records, next_cursor, notes, remarks, completeness }
+        SearchAnswer { records, next_cursor, notes, completeness }
     }
 }
 
@@ -131,8 +128,7 @@ mod tests {
         let answer = query::SearchAnswer {
             records: vec![model::Record::Log(model::Log::default())],
             next_cursor: Some("c".to_owned()),
-            notes: vec!["no record has the field `x`".to_owned()],
-            remarks: Vec::new(),
+            notes: vec!["no record has the field `x`".to_owned()].into(),
             completeness: query::Completeness {
                 state: query::CompletenessState::Partial,
                 reasons: vec!["shard 7 cannot be read".to_owned()],

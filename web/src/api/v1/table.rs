@@ -28,12 +28,9 @@ pub(crate) struct TableAnswer {
     /// False if `approximate` let its percentiles come from sketches. Absent if they are exact.
     #[serde(skip_serializing_if = "Option::is_none")]
     percentiles_exact: Option<bool>,
-    /// Warnings, for example that no record has one of the fields.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    notes: Vec<String>,
-    /// The same notes as data. Absent if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    remarks: Vec<needle_api::Remark>,
+    /// Notes on the query and its result.
+    #[serde(flatten)]
+    notes: needle_api::Notes,
 }
 
 /// A column of a table.
@@ -141,10 +138,9 @@ impl From<query::Table> for TableAnswer {
             .iter()
             .map(|column| TableColumn { name: column.name.clone(), r#type: column.kind.clone() });
         let (completeness, notes) = (table.completeness.clone(), table.notes.clone());
-        let remarks = table.remarks.clone();
         let (columns, percentiles_exact) =
             (columns.collect(), (!table.percentiles_exact).then_some(false));
-        TableAnswer { columns, completeness, percentiles_exact, notes, remarks, rows: Rows(table) }
+        TableAnswer { columns, completeness, percentiles_exact, notes, rows: Rows(table) }
     }
 }
 
