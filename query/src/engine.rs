@@ -277,11 +277,7 @@ impl QueryEngine {
                 selection.count_skipped((request.start, request.end));
             }
             let notes = selection.warnings(count == 0 && coverage.covered.is_none());
-            Ok(CountAnswer {
-                count,
-                notes: notes.into(),
-                completeness: completeness(&coverage),
-            })
+            Ok(CountAnswer { count, notes: notes.into(), completeness: completeness(&coverage) })
         })
         .await
     }

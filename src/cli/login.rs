@@ -52,8 +52,7 @@ struct Session {
     signed_in: bool,
     scope: Option<String>,
     tenant: Option<String>,
-    /// Released servers lack it.
-    tenants: Option<Vec<String>>,
+    tenants: Vec<String>,
     user: Option<String>,
     oidc_url: Option<String>,
 }
@@ -68,9 +67,6 @@ pub(crate) fn log_in(command: &LoginCommand) -> anyhow::Result<ExitStatus> {
     if !offered.needs_token {
         note(&format!("{url} admits everybody: there is no need to sign in"));
         return Ok(ExitStatus::Found);
-    }
-    if offered.tenants.is_none() {
-        bail!("{url} is too old for this command: upgrade it, or use a token");
     }
     // The provider sends the browser back to this address only.
     let base = offered.oidc_url.as_deref().and_then(|it| it.strip_suffix(BEGIN_PATH));
@@ -120,7 +116,7 @@ fn report(session: &Session, url: &str) {
     let [scope, tenant] = [&session.scope, &session.tenant].map(|it| it.as_deref().unwrap_or("-"));
     let who = session.user.as_deref().unwrap_or("the token of the browser");
     note(&visible(&format!("signed in at {url} as {who} ({scope}, tenant {tenant})")));
-    for other in session.tenants.iter().flatten().filter(|other| *other != tenant) {
+    for other in session.tenants.iter().filter(|other| *other != tenant) {
         note(&visible(&format!("`needle login --tenant {other}` changes to that tenant")));
     }
 }

@@ -9,7 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 use needle_api::time::Rfc3339Time;
 use needle_api::{
     ClockOffset, Completeness, Failure, Gap, Hub, Inference, JourneyService, MarkedText, PairKind,
-    Pause, Row, RowPair, SiblingGroup, lenient,
+    Pause, Row, SiblingGroup,
 };
 use needle_storage::model::{ORIGINAL_KEY, Severity, UnixNanos};
 use serde::de::{DeserializeOwned, Error as _};
@@ -30,7 +30,7 @@ pub(crate) struct Received<T> {
 
 /// The type of an answer.
 pub(crate) trait Answer: DeserializeOwned {
-    /// The field without which a response is not this answer. Any other may be missing.
+    /// The field whose members are its rows.
     const MAIN_FIELD: &str;
 }
 
@@ -70,10 +70,9 @@ impl<'de, T: Answer> Deserialize<'de> for Received<T> {
         let json = Box::<RawValue>::deserialize(response)?;
         let fields =
             BTreeMap::<String, &RawValue>::deserialize(&*json).map_err(D::Error::custom)?;
-        let main =
-            fields.get(T::MAIN_FIELD).ok_or_else(|| D::Error::missing_field(T::MAIN_FIELD))?;
-        let rows = serde_json::from_str(main.get()).unwrap_or_default();
-        let answer = lenient(&*json).map_err(D::Error::custom)?;
+        let rows = fields.get(T::MAIN_FIELD).and_then(|it| serde_json::from_str(it.get()).ok());
+        let rows = rows.unwrap_or_default();
+        let answer = T::deserialize(&*json).map_err(D::Error::custom)?;
         Ok(Received { answer, json, rows })
     }
 }
@@ -94,7 +93,7 @@ pub(crate) struct SearchPage {
     pub(crate) next_cursor: Option<String>,
     #[serde(default)]
     pub(crate) notes: Vec<String>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) completeness: Completeness,
 }
 
@@ -142,7 +141,7 @@ pub(crate) struct Record {
     /// Of a span. An event has the fields of a record that it needs for a row.
     pub(crate) events: Vec<Record>,
     /// In a journey: why the record belongs to its node.
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) inferred: Option<Inference>,
     /// In a journey: the records that repeat it.
     #[serde(default)]
@@ -180,27 +179,10 @@ impl Record {
         self.label.as_ref().or(self.short_body.as_ref()).cloned().unwrap_or_else(|| self.text())
     }
 
-    /// Its row. A released server sends none, and all attributes then have the same rank.
+    /// Its row, or only its message if the server was not asked for rows.
     pub(crate) fn row(&self) -> Cow<'_, Row> {
-        if let Some(row) = &self.row {
-            return Cow::Borrowed(row);
-        }
-        let pair = |key: &str, value: String, kind| RowPair {
-            key: key.to_owned(),
-            value: MarkedText::plain(value),
-            kind,
-        };
-        let error =
-            self.status_message.iter().map(|text| pair("error", text.clone(), PairKind::Error));
-        let attributes = self.attributes.iter().filter(|(key, _)| *key != ORIGINAL_KEY);
-        let attributes = attributes.map(|(key, value)| (key, plain(value)));
-        let attributes = attributes.filter(|(_, value)| !self.request_ids.contains(value));
-        let fields = attributes.map(|(key, value)| pair(key, value, PairKind::Field));
-        let requests =
-            self.request_ids.iter().map(|id| pair("request_id", id.clone(), PairKind::Id));
-        let trace = self.trace_id.iter().map(|id| pair("trace_id", id.clone(), PairKind::Id));
-        let pairs = error.chain(fields).chain(requests).chain(trace).collect();
-        Cow::Owned(Row { message: MarkedText::plain(self.message()), pairs })
+        let plain = || Row { message: MarkedText::plain(self.message()), pairs: Vec::new() };
+        self.row.as_ref().map_or_else(|| Cow::Owned(plain()), Cow::Borrowed)
     }
 
     /// The events of a span as logs of its service.
@@ -267,32 +249,32 @@ pub(crate) struct Journey {
     pub(crate) trace_ids: Vec<String>,
     #[serde(default)]
     pub(crate) request_ids: Vec<String>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) hubs: Vec<Hub>,
     pub(crate) start: Timestamp,
     #[serde(default)]
     pub(crate) duration_ns: i64,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) services: Vec<JourneyService>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) targets: Vec<needle_api::TargetSummary>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) first_error: Option<needle_api::JourneyError>,
     #[serde(default)]
     pub(crate) nodes: Vec<Node>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) gaps: Vec<Gap>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) pauses: Vec<Pause>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) groups: Vec<SiblingGroup>,
     #[serde(default)]
     pub(crate) linked: Vec<Linked>,
     #[serde(default)]
     pub(crate) mentions: Option<Mentions>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) clock: Vec<ClockOffset>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) completeness: Completeness,
     pub(crate) next_cursor: Option<String>,
 }
@@ -317,8 +299,6 @@ pub(crate) struct Node {
     #[serde(default)]
     pub(crate) service: String,
     #[serde(default)]
-    pub(crate) name: String,
-    #[serde(default)]
     pub(crate) label: String,
     #[serde(default)]
     pub(crate) target: Option<String>,
@@ -334,11 +314,11 @@ pub(crate) struct Node {
     pub(crate) duration_ns: i64,
     #[serde(default)]
     pub(crate) status: Option<String>,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) failure: Option<Failure>,
     #[serde(default)]
     pub(crate) critical: bool,
-    #[serde(default, deserialize_with = "lenient")]
+    #[serde(default)]
     pub(crate) inferred: Option<Inference>,
     #[serde(default)]
     pub(crate) missing: bool,
@@ -348,11 +328,6 @@ pub(crate) struct Node {
     pub(crate) span: Option<Box<RawValue>>,
     #[serde(default)]
     pub(crate) logs: Vec<Box<RawValue>>,
-}
-
-/// The label of a step. A server of version 0.1.0 sends only its name.
-pub(crate) fn label_or_name<'t>(label: &'t str, name: &'t str) -> &'t str {
-    if label.is_empty() { name } else { label }
 }
 
 impl Node {
@@ -391,41 +366,33 @@ pub(crate) struct Linked {
     pub(crate) trace_id: String,
 }
 
+/// Gives each object of a list the other fields of a default value.
+#[cfg(test)]
+pub(crate) fn with_defaults<T: Default + serde::Serialize>(list: &str) -> Vec<Box<RawValue>> {
+    let complete = |given: serde_json::Map<String, Value>| {
+        let mut whole = serde_json::to_value(T::default()).unwrap();
+        whole.as_object_mut().unwrap().extend(given);
+        serde_json::value::to_raw_value(&whole).unwrap()
+    };
+    serde_json::from_str::<Vec<_>>(list).unwrap().into_iter().map(complete).collect()
+}
+
 #[cfg(test)]
 mod tests {
-    use needle_api::CountAnswer;
+    use needle_api::{CountAnswer, FieldsAnswer};
 
     use super::*;
 
     #[test]
-    fn the_saved_answers_of_2e06faa_are_read() {
-        let saved = include_str!("../../tests/compat/2e06faa/folder.jsonl").lines();
-        let saved = saved.map(|line| serde_json::from_str::<Value>(line).unwrap());
-        let mut records = 0;
-        for call in saved.filter(|call| call["status"] == 200) {
-            let body = call["body"].to_string();
-            if call["body"]["count"].is_u64() {
-                let count: Received<CountAnswer> = serde_json::from_str(&body).unwrap();
-                assert_eq!(count.count, call["body"]["count"]);
-                assert!(!count.completeness.is_partial());
-            } else if call["body"]["records"].is_array() {
-                let page: SearchPage = serde_json::from_str(&body).unwrap();
-                for raw in page.records {
-                    let record: Record = serde_json::from_str(raw.get()).unwrap();
-                    assert!(!record.text().is_empty(), "{raw}");
-                    records += 1;
-                }
-            }
-        }
-        assert!(records > 0);
-    }
+    fn rows_stay_as_they_came_and_another_answer_is_refused() {
+        let row =
+            r#"{"name": "a", "type": "int", "count": 1, "place": "moon", "types": [], "b": 1.10}"#;
+        let mut json = serde_json::to_value(FieldsAnswer::default()).unwrap();
+        json["fields"] = "ROWS".into();
+        let json = json.to_string().replace(r#""ROWS""#, &format!("[{row}]"));
+        let answer: Received<FieldsAnswer> = serde_json::from_str(&json).unwrap();
+        assert_eq!((answer.fields[0].name.as_str(), answer.rows[0].get()), ("a", row));
 
-    #[test]
-    fn rows_stay_as_they_came_and_the_main_field_is_required() {
-        let row = r#"{"name": "cart", "requests_from": "oracle", "new": 1.10}"#;
-        let answer: Received<needle_api::ServicesAnswer> =
-            serde_json::from_str(&format!(r#"{{"services": [{row}]}}"#)).unwrap();
-        assert_eq!((answer.services[0].name.as_str(), answer.rows[0].get()), ("cart", row));
         let other = serde_json::from_str::<Received<CountAnswer>>(r#"{"status": "ok"}"#);
         assert!(other.unwrap_err().to_string().contains("missing field `count`"));
     }

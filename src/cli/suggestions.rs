@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 
 use jiff::Timestamp;
-use needle_api::{Remark, RemarkKind, lenient};
+use needle_api::{Remark, RemarkKind};
 use serde::Deserialize;
 
 use crate::cli::arguments::OutputArguments;
@@ -20,7 +20,7 @@ struct Suggestions {
 /// What another search has found.
 #[derive(Deserialize)]
 pub(super) struct Suggestion {
-    #[serde(flatten, deserialize_with = "lenient")]
+    #[serde(flatten)]
     pub(super) remark: Remark,
     /// Only for records at another time.
     pub(super) start: Option<Timestamp>,
@@ -51,8 +51,7 @@ pub(crate) fn print_beside_errors(
     ask(client, &parameters, output).iter().for_each(|it| it.print(notes, output));
 }
 
-/// Asks the server, unless nobody would read its answer. A released server has no such route, and
-/// a result stands if this request fails.
+/// Asks the server, unless nobody would read its answer. A result stands if this request fails.
 fn ask(
     client: &Client,
     parameters: &[(&'static str, String)],

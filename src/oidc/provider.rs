@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jsonwebtoken::jwk::Jwk;
-use parking_lot::Mutex;
 use needle_storage::http_error_cause;
+use parking_lot::Mutex;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, RequestBuilder};
 use serde::Deserialize;
@@ -163,7 +163,8 @@ impl Provider {
         let _turn = self.requests.acquire().await;
         let fetched = async {
             let request = request.header(ACCEPT, "application/json");
-            let (mut response, mut body) = (request.send().await.map_err(http_error_cause)?, Vec::new());
+            let (mut response, mut body) =
+                (request.send().await.map_err(http_error_cause)?, Vec::new());
             while let Some(piece) = response.chunk().await.map_err(http_error_cause)? {
                 body.extend_from_slice(&piece);
                 if body.len() > ANSWER_BYTES_MAX {

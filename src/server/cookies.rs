@@ -46,7 +46,12 @@ impl Cookies {
 
     /// The header for any text. The browser also sends it when it comes back from another site.
     pub(super) fn set_text(&self, name: &str, text: &str, seconds: u64) -> HeaderValue {
-        self.set(&self.name(name, self.is_secure), &URL_SAFE_NO_PAD.encode(text), SameSite::Lax, seconds)
+        self.set(
+            &self.name(name, self.is_secure),
+            &URL_SAFE_NO_PAD.encode(text),
+            SameSite::Lax,
+            seconds,
+        )
     }
 
     pub(super) fn text(&self, headers: &HeaderMap, name: &str) -> Option<String> {

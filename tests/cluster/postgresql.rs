@@ -84,7 +84,10 @@ fn a_node_does_not_start_beside_one_of_a_release_before_the_last() {
     let refused = run(&mut cluster.serve("ingest"));
     let message = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(78), "{message}");
-    assert!(message.contains("before 0.3.0 are running") && message.contains("(0.2.0)"), "{message}");
+    assert!(
+        message.contains("before 0.3.0 are running") && message.contains("(0.2.0)"),
+        "{message}"
+    );
 
     set_version("0.10.0");
     drop((cluster.node("ingest"), running));

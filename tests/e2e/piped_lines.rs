@@ -96,9 +96,10 @@ fn the_query_language_knows_the_fields_of_lines() {
 
 #[test]
 fn context_is_marked_and_separated() {
-    let marked = LOG.lines().enumerate().map(|(at, line)| {
-        format!("{}{line}\n", if [1, 5].contains(&at) { "> " } else { "  " })
-    });
+    let marked = LOG
+        .lines()
+        .enumerate()
+        .map(|(at, line)| format!("{}{line}\n", if [1, 5].contains(&at) { "> " } else { "  " }));
     assert_eq!(grep(&["-B1", "-A1", "orders OR 502"], LOG), marked.collect::<String>());
     assert_eq!(grep(&["-A1", "POST OR answered"], LOG).lines().nth(2), Some("--"));
 }
@@ -113,7 +114,10 @@ fn ids_are_printed_once_in_every_spelling() {
 #[test]
 fn a_request_is_all_records_with_its_id() {
     let text = grep(&["-R", "declined"], LOG);
-    assert!(["POST /checkout", "declined", "answered"].iter().all(|it| text.contains(it)), "{text}");
+    assert!(
+        ["POST /checkout", "declined", "answered"].iter().all(|it| text.contains(it)),
+        "{text}"
+    );
     assert!(!text.contains("GET /orders"), "{text}");
 }
 

@@ -265,8 +265,10 @@ fn disk_bytes(folder: &std::path::Path) -> u64 {
 fn a_disk_limit_deletes_the_oldest_records_while_new_ones_arrive() {
     const LIMIT_BYTES: u64 = 6_000_000;
     let settings = tempfile::tempdir().unwrap();
-    let file =
-        settings_file(&settings, "[storage]\nwal_segment_bytes = 65536\ndisk_reserve_bytes = 4096\n");
+    let file = settings_file(
+        &settings,
+        "[storage]\nwal_segment_bytes = 65536\ndisk_reserve_bytes = 4096\n",
+    );
     let server = Server::start_with(&["--config", &file, "--disk-limit", &LIMIT_BYTES.to_string()]);
     let (now, count) = (otlp::now(), 90_u64);
     let mut was_near = false;

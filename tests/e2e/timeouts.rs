@@ -171,7 +171,7 @@ fn a_parquet_export_that_stops_has_its_footer_and_prints_a_cursor() {
 }
 
 #[test]
-fn the_command_line_allows_a_part_and_asks_a_released_server_again_without_that() {
+fn the_command_line_allows_a_part() {
     let count = |url: &str| run(&mut needle(&["grep", "--url", url, "--count", "paid"]));
     let current = scripted_server(|request| match request.contains("allow_partial=true") {
         true => (200, json!({"count": 44, "completeness": completeness(true)})),
@@ -179,13 +179,4 @@ fn the_command_line_allows_a_part_and_asks_a_released_server_again_without_that(
     });
     let part = count(&current);
     assert_eq!((part.status.code(), part.stdout.as_slice()), (Some(3), b"44\n".as_slice()));
-
-    let released = scripted_server(|request| {
-        let message = "unknown field `allow_partial`, expected one of `q`, `start`, `end`";
-        match request.contains("allow_partial") {
-            true => (400, json!({"error": {"code": "bad_request", "message": message}})),
-            false => (200, json!({"count": 1042, "completeness": completeness(false)})),
-        }
-    });
-    assert_eq!(stdout_of(&count(&released)), "1042\n");
 }

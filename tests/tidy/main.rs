@@ -533,6 +533,7 @@ fn is_crate(name: &str) -> bool {
 fn folder_of(crate_name: &str) -> String {
     match crate_name {
         "api" | "language" | "sql" | "stitch" => format!("query/{crate_name}/"),
+        "kafka" => "ingest/kafka/".to_owned(),
         "model" => "storage/model/".to_owned(),
         _ => format!("{crate_name}/"),
     }

@@ -16,7 +16,6 @@ mod operation;
 pub mod otlp;
 mod patterns;
 mod prompts;
-mod reading;
 pub mod record;
 mod remark;
 mod row;
@@ -41,10 +40,17 @@ pub use journeys::*;
 pub use operation::*;
 pub use patterns::*;
 pub use prompts::prompt_text;
-pub use reading::{lenient, name_of};
 pub use remark::*;
 pub use row::*;
 pub use search::*;
 pub use services::*;
 pub use tree::*;
 pub use why::*;
+
+/// The name that a variant of an enum has in JSON.
+pub fn name_of(variant: impl serde::Serialize) -> String {
+    match serde_json::to_value(variant) {
+        Ok(serde_json::Value::String(name)) => name,
+        _ => "unknown".to_owned(),
+    }
+}

@@ -14,8 +14,8 @@ use crate::output::table::Table;
 use crate::response::{
     CallsAnswer, CompareAnswer, Completeness, CompletenessState, CountAnswer, ErrorsAnswer,
     FacetsAnswer, FieldValuesAnswer, FieldsAnswer, GraphAnswer, HistogramAnswer, JourneyCounts,
-    JourneysAnswer, LatencyAnswer, Notes, PatternsAnswer, SearchAnswer,
-    ServicesAnswer, TimeSpentAnswer, WhyAnswer, add_new,
+    JourneysAnswer, LatencyAnswer, Notes, PatternsAnswer, SearchAnswer, ServicesAnswer,
+    TimeSpentAnswer, WhyAnswer, add_new,
 };
 use crate::search::skipped::SkippedRecords;
 

@@ -60,7 +60,8 @@ impl QueryContext {
         let mut table = Table::new(rows, completeness(&source.coverage()));
         table.notes =
             [self.notes(query, &query.tested_fields(), (*start, *end), table.is_empty()), notes]
-                .concat().into();
+                .concat()
+                .into();
         Ok(table)
     }
 
@@ -87,7 +88,8 @@ impl QueryContext {
         let mut table = Table::new(rows, completeness(&reader.coverage()));
         table.notes =
             [self.notes(query, &query.tested_fields(), (*start, *end), table.is_empty()), notes]
-                .concat().into();
+                .concat()
+                .into();
         table.notes.extend(series.note);
         table.percentiles_exact = series.exact;
         if !series.exact {

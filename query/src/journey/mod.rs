@@ -147,14 +147,6 @@ impl JourneyPage {
             next_cursor: (end.node < records.len()).then(|| cursor::of_node(end, snapshot)),
             head: journey.head.clone(),
         };
-        if self.tree == CursorTree::Unknown {
-            journey.head.completeness.state = CompletenessState::Partial;
-            journey.head.completeness.reasons.push(
-                "the cursor is from an older version of needle, so this page may repeat or skip \
-                 nodes: load the journey again"
-                    .to_owned(),
-            );
-        }
         let mut records = records[range].to_vec();
         if end.log > 0
             && let Some(last) = records.last_mut()

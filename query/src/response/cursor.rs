@@ -111,8 +111,7 @@ pub(crate) fn of_list(until: RecordId, position: &str) -> String {
     format!("u{:x}.{position}", until.0)
 }
 
-/// Decodes a cursor of [`of_list`]. Any other text is a position among all records, as the cursors
-/// of older servers are.
+/// Decodes a cursor of [`of_list`]. Any other text is a position among all records.
 pub(crate) fn to_list(cursor: &str) -> (Option<RecordId>, &str) {
     let parts = cursor.strip_prefix('u').and_then(|rest| rest.split_once('.'));
     parts
@@ -159,8 +158,6 @@ pub(crate) enum CursorTree {
     /// The client gave only a position.
     #[default]
     Any,
-    /// An older server numbered the tree. The number means nothing to another process.
-    Unknown,
     Of(JourneySnapshot),
 }
 
@@ -179,7 +176,6 @@ pub(crate) fn to_node(cursor: &str) -> Result<(NodePosition, CursorTree), QueryE
         let log = parts.next().map_or(Some(0), index)?;
         let tree = match parts.next() {
             None => CursorTree::Any,
-            Some(text) if number(text, 10).is_some() => CursorTree::Unknown,
             Some(text) => CursorTree::Of(JourneySnapshot::parse(text)?),
         };
         Some((NodePosition { node, log }, tree))

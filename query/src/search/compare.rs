@@ -21,8 +21,8 @@ use crate::error::QueryError;
 use crate::language::{is_beside_status, is_on_status_of_logs};
 use crate::limits::{COMPARE_FIELDS, COMPARE_FIELDS_MAX, COMPARE_VALUES};
 use crate::output::completeness::completeness;
-use crate::response::{Notes, 
-    CompareAnswer, CompareRequest, FieldDifference, SkippedField, ValueDifference,
+use crate::response::{
+    CompareAnswer, CompareRequest, FieldDifference, Notes, SkippedField, ValueDifference,
 };
 use crate::services::requests;
 

@@ -11,9 +11,9 @@ use crate::error::QueryError;
 use crate::language;
 use crate::limits::{VALUES, VALUES_MAX};
 use crate::output::completeness::completeness;
-use crate::response::{Notes, 
+use crate::response::{
     FieldPlace, FieldSummary, FieldType, FieldValue, FieldValuesAnswer, FieldValuesRequest,
-    FieldsAnswer,
+    FieldsAnswer, Notes,
 };
 
 /// The name and the type of a field that is not an attribute.

@@ -9,7 +9,9 @@ use crate::error::QueryError;
 use crate::language::{self, Query};
 use crate::limits::{HISTOGRAM_BUCKETS, HISTOGRAM_BUCKETS_MAX, VALUES, VALUES_MAX};
 use crate::output::completeness::completeness;
-use crate::response::{Notes, Bucket, HistogramAnswer, HistogramGroup, HistogramRequest, OtherValues};
+use crate::response::{
+    Bucket, HistogramAnswer, HistogramGroup, HistogramRequest, Notes, OtherValues,
+};
 
 const SECOND_NS: u64 = 1_000_000_000;
 const MINUTE_NS: u64 = 60 * SECOND_NS;

@@ -14,7 +14,7 @@ use needle_storage::{ColumnScan, Coverage, PartialResult, ReadError, Snapshot, T
 use super::histogram;
 use crate::error::QueryError;
 use crate::output::completeness::completeness;
-use crate::response::{Notes, HistogramRequest, LatencyAnswer, LatencyBand};
+use crate::response::{HistogramRequest, LatencyAnswer, LatencyBand, Notes};
 use crate::rollups::totals::{DURATION_AND_FAILURE, HAS_DURATION};
 
 const COLUMNS: [&str; 1] = [column::TIMESTAMP];

@@ -91,13 +91,14 @@ mod tests {
 
     #[test]
     fn an_alert_shows_its_evidence_and_a_whole_link() {
-        let alert: Alert = needle_api::lenient(&mut serde_json::Deserializer::from_str(
+        let alert: Alert = serde_json::from_str(
             r#"{"rule":"errors","state":"firing","summary":"service=web: count=9 within 5m",
                 "labels":{"alertname":"errors","tenant":"default","service":"web","team":"a b"},
                 "since":"2026-11-20T08:00:00Z","fired":"2026-11-20T08:10:00Z","ended":null,
-                "samples":["web ERROR \u001b[2J"],"journey":"r-1","cause":{"summary":"pay fails."},
+                "samples":["web ERROR \u001b[2J"],"journey":"r-1","fingerprint":"f","values":{},
+                "cause":{"summary":"pay fails.","service":"pay","kind":"errors","began":null},
                 "link":"/explore?view=records&q=level%3Aerror+service%3Aweb"}"#,
-        ))
+        )
         .unwrap();
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
         let lines = lines(&alert, "http://n", &now, TextStyler::default(), Some(50));

@@ -13,7 +13,7 @@ use crate::cli::files;
 use crate::cli::output::details::{clock, labelled, wrap_columns};
 use crate::cli::output::rows::{self, Parsed, Row};
 use crate::cli::output::{HIT, commas, plural, shown, verdict};
-use crate::cli::response_reader::{Received, label_or_name};
+use crate::cli::response_reader::Received;
 use crate::cli::suggestions::print_beside_errors;
 use crate::exit::ExitStatus;
 use crate::terminal::TextStyler;
@@ -130,13 +130,13 @@ fn lines(
     let (first, last) = (clock(group.first_seen, now), clock(group.last_seen, now));
     let mut details = vec![
         ("type", group.kind.clone().unwrap_or_default()),
-        ("message", label_or_name(&group.title, &group.message).to_owned()),
+        ("message", group.title.clone()),
         ("at", group.location.clone().unwrap_or_default()),
         ("seen", format!("first {first}{}, last {last}", version.unwrap_or_default())),
         ("journeys", group.journeys.iter().take(2).cloned().collect::<Vec<_>>().join(" ")),
     ];
     for other in folded {
-        let title = label_or_name(&other.title, &other.message);
+        let title = &other.title;
         let kind = other.kind.as_deref().filter(|kind| !title.contains(kind));
         let what = [kind.unwrap_or_default(), title].join(" ");
         let count = match other.shared_requests.filter(|shared| *shared < other.requests) {

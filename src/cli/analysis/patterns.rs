@@ -163,7 +163,7 @@ mod tests {
             r#"[{"pattern":"user <*> logged in from <ip>","count":4811,"first":"2026-11-20T14:00:00.000000000Z","last":"2026-11-20T15:00:00.000000000Z",
                  "new":false,"services":[{"name":"web","count":4000},{"name":"cart","count":811}],
                  "levels":[{"name":"info","count":4811}],"buckets":[0,1,2400,2410],"samples":[]},
-                {"pattern":"\u001b[31mfell","count":7,"first":"2026-11-20T15:00:00Z","last":"2026-11-20T15:00:00Z","new":true,"services":[{"name":"db","count":7}],"levels":[{"name":"error","count":7}],"buckets":[0,0,0,7]}]"#,
+                {"pattern":"\u001b[31mfell","count":7,"first":"2026-11-20T15:00:00Z","last":"2026-11-20T15:00:00Z","new":true,"services":[{"name":"db","count":7}],"levels":[{"name":"error","count":7}],"buckets":[0,0,0,7],"samples":[]}]"#,
         )
         .unwrap();
         let found = rows::parse::<Pattern>(&rows).unwrap();

@@ -170,15 +170,17 @@ mod tests {
 
     #[test]
     fn a_cause_is_wrapped_and_shows_control_characters() {
-        let cause: Cause = needle_api::lenient(&mut serde_json::Deserializer::from_str(
+        let cause: Cause = serde_json::from_str(
             r#"{"service":"pay\u001bment","operation":null,"kind":"errors","confidence":0.9,
                 "summary":"payment fails in 40 % of its requests (usually 0 %).","requests":1200,
                 "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
-                "has_ids":true,"affected":[{"service":"web"},{"service":"shop"}],
+                "has_ids":true,"id":"1","score":1,"baseline_start":null,"baseline_end":null,"failed_requests":0,
+                "lost_ns":0,"is_estimate":false,"trend":[],
+                "affected":[{"service":"web","requests":9},{"service":"shop","requests":3}],
                 "fields":[{"field":"pod","value":"b","share":1.0,"usual_share":0.25}],
                 "evidence":[{"summary":"payment fails","journeys":["r-1","r-2"],"query":"status:error"},
                   {"summary":"slow","journeys":[],"query":"duration>=2s","count":9,"requests":3}]}"#,
-        ))
+        )
         .unwrap();
         let now = "2026-11-20T09:30:00+01:00[+01:00]".parse().unwrap();
         insta::assert_snapshot!(lines(&cause, &now, TextStyler::default(), Some(50)).join("\n"), @r"

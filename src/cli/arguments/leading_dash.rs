@@ -89,7 +89,7 @@ fn short_flags(command: &Command, letters: &str) -> Option<bool> {
             continue;
         }
         if letter == 'e' && letters.chars().all(|c| c.is_ascii_lowercase()) && !value.is_empty() {
-            // Released versions of `tail` have no `-e`, and read `-verbose` as a negation.
+            // `tail` reads `-error` as a negation.
             (command.get_name() != "tail").then_some(())?;
             note(&format!(
                 "-{letters} is read as -e {value}: write 'NOT {letters}' to exclude the word"

@@ -40,10 +40,6 @@ pub(crate) const CONNECTIONS_MAX: usize = 64;
 /// more.
 const ADDRESS_BYTES_MAX: usize = 65_534;
 
-/// A released server refuses these parameters by their name, and is asked again without them.
-const OPTIONAL_PARAMETERS: [&str; 5] =
-    ["allow_partial", "approximate", "rows", "targets", "within"];
-
 /// The address of a server in this process.
 const IN_PROCESS_URL: &str = "http://files";
 
@@ -214,27 +210,7 @@ impl Client {
         path: &str,
         parameters: &[(&'static str, String)],
     ) -> anyhow::Result<T> {
-        self.ask_any_version(
-            path,
-            &mut [parameters, &[("allow_partial", true.to_string())]].concat(),
-        )
-    }
-
-    /// Asks again without each optional parameter that the server does not know.
-    pub(crate) fn ask_any_version<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        parameters: &mut Parameters,
-    ) -> anyhow::Result<T> {
-        loop {
-            let error = match self.ask(path, parameters) {
-                Err(error) => error,
-                answer => return answer,
-            };
-            if !remove_refused(parameters, &error) {
-                return Err(error);
-            }
-        }
+        self.ask(path, &[parameters, &[("allow_partial", true.to_string())]].concat())
     }
 
     /// `GET path`, parsed, of a route that runs no query and takes no `timeout`.
@@ -566,15 +542,6 @@ impl Client {
             }
         }
     }
-}
-
-/// Removes the optional parameter that a released server has refused. Returns whether there is one.
-pub(crate) fn remove_refused(parameters: &mut Parameters, error: &anyhow::Error) -> bool {
-    let message = format!("{error:#}");
-    let is_refused = |(name, _): &(&str, String)| {
-        OPTIONAL_PARAMETERS.contains(name) && message.contains(&format!("unknown field `{name}`"))
-    };
-    parameters.iter().position(is_refused).map(|refused| parameters.remove(refused)).is_some()
 }
 
 /// The parameter that asks for the row of each record, if rows are needed.

@@ -128,8 +128,7 @@ impl Pages<'_> {
         let mut parameters = self.parameters.clone();
         parameters.push(("limit", self.page_records.to_string()));
         parameters.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-        let mut page: SearchPage =
-            self.client.ask_any_version("/api/v1/search", &mut parameters)?;
+        let mut page: SearchPage = self.client.ask("/api/v1/search", &parameters)?;
         // A server may allow only small pages, so a large one is requested only if it is needed.
         let wanted = self.sorted_records.filter(|wanted| *wanted > self.page_records);
         if let Some(wanted) = wanted.filter(|_| page.records.len() == self.page_records) {

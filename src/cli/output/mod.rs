@@ -164,7 +164,10 @@ impl Printer {
         let record: Record = serde_json::from_str(raw.get())?;
         let text = match self.format {
             Format::Json => unreachable!("printed above"),
-            Format::Human if self.fields.is_empty() && let Some(sent) = &self.sent_lines => {
+            Format::Human
+                if self.fields.is_empty()
+                    && let Some(sent) = &self.sent_lines =>
+            {
                 let indentation = if mark == LineKind::None { "\n" } else { "\n  " };
                 self.mark(mark) + &sent.lines(&record, &self.formatter).join(indentation)
             }

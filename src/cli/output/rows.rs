@@ -32,7 +32,7 @@ pub(crate) type Parsed<'a, R> = (&'a RawValue, R);
 
 /// Reads the objects of an answer.
 pub(crate) fn parse<R: Row>(rows: &[Box<RawValue>]) -> anyhow::Result<Vec<Parsed<'_, R>>> {
-    rows.iter().map(|raw| Ok((raw.as_ref(), needle_api::lenient(raw.as_ref())?))).collect()
+    rows.iter().map(|raw| Ok((raw.as_ref(), serde_json::from_str(raw.get())?))).collect()
 }
 
 /// Prints objects to stdout. `table` makes the lines for people.

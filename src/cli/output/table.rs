@@ -22,7 +22,7 @@ use crate::terminal::{continued, visible_json};
 pub(crate) struct Table {
     columns: Vec<Column>,
     rows: Vec<Vec<Value>>,
-    #[serde(default, deserialize_with = "needle_api::lenient")]
+    #[serde(default)]
     completeness: Completeness,
     #[serde(default)]
     notes: Vec<String>,
@@ -200,7 +200,7 @@ mod tests {
                            {"name":"p95(duration)","type":"duration"},{"name":"rate","type":"double"}],
                 "rows":[["2026-01-05T10:00:00.000000000Z","till\u001b[31m",48112,1838000000.4,0.5],
                         ["2026-01-05T10:01:00.000000000Z",null,-7,null,123.45678]],
-                "completeness":{"state":"complete","reasons":[]}}"#,
+                "completeness":{"state":"complete","reasons":[],"shards_searched":1,"shards_failed":0}}"#,
         )
         .unwrap()
     }

@@ -1,4 +1,5 @@
 use clap::Parser;
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -19,12 +20,39 @@ fn records() -> Vec<Box<RawValue>> {
     .collect()
 }
 
+/// The records as a server sends them for people.
+fn records_with_rows() -> Vec<Box<RawValue>> {
+    let trace = ("trace_id", "4bf92f3577b34da6a3ce929d0e0e4736", "id");
+    let pairs: [&[_]; 3] = [
+        &[
+            ("code", "51", "field"),
+            ("note", "two words", "field"),
+            ("request_id", "7F3A9C1E", "id"),
+            trace,
+        ],
+        &[
+            ("error", "502, \"bad gateway\"", "error"),
+            ("http.response.status_code", "502", "field"),
+        ],
+        &[],
+    ];
+    let with_row = |(raw, pairs): (Box<RawValue>, &[(&str, &str, &str)])| {
+        let message = serde_json::from_str::<Record>(raw.get()).unwrap().message();
+        let pairs = pairs.iter().map(|it| json!({"key": it.0, "value": [it.1], "kind": it.2}));
+        let mut record: Value = serde_json::from_str(raw.get()).unwrap();
+        record["row"] = json!({"message": [message], "pairs": Value::from_iter(pairs)});
+        serde_json::value::to_raw_value(&record).unwrap()
+    };
+    records().into_iter().zip(pairs).map(with_row).collect()
+}
+
 fn printed(flags: &[&str]) -> String {
     let arguments =
         Arguments::parse_from([&["needle", "-Z", "+01:00", "--color", "never"], flags].concat())
             .output;
     let mut printer = Printer::new(&arguments).unwrap();
-    records()
+    let records = if printer.needs_rows() { records_with_rows() } else { records() };
+    records
         .iter()
         .map(|record| printer.text(record, LineKind::None).unwrap() + "\n")
         .collect::<String>()

@@ -25,8 +25,7 @@ impl SelectionArguments {
     }
 }
 
-/// Parses what the user typed, and shows the translation if the parser made one. Commands send the
-/// translation, which released servers understand, too.
+/// Parses what the user typed, and shows the translation if the parser made one.
 pub(crate) fn parse_typed(
     typed: &str,
     server: Option<&ServerArguments>,

@@ -47,7 +47,16 @@ impl<'a> Candidates<'a> {
         room_bytes: &'a mut u64,
         around: &'a mut AroundBatch<'a>,
     ) -> Candidates<'a> {
-        Candidates { sink, around, skipping, room_bytes, read_bytes: 0, follows_full_batch: false, held: None, has_skipped: false }
+        Candidates {
+            sink,
+            around,
+            skipping,
+            room_bytes,
+            read_bytes: 0,
+            follows_full_batch: false,
+            held: None,
+            has_skipped: false,
+        }
     }
 
     fn skips(&self, batch: &Batch) -> bool {

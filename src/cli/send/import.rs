@@ -110,7 +110,8 @@ impl Import {
     ) -> anyhow::Result<Imported> {
         // What the reader assumes about times and services is not in the printed lines.
         let command = SendCommand { follow: true, quiet: true, ..(*self.command).clone() };
-        let skipping = filter.map(|filter| Skipping { filter, first_bytes: 0, bytes_max: u64::MAX });
+        let skipping =
+            filter.map(|filter| Skipping { filter, first_bytes: 0, bytes_max: u64::MAX });
         let (inputs, progress) = (self.inputs.clone(), ProgressBar::hidden());
         Ok(Imported::from(send_each(&command, client, inputs, skipping, &progress, around)?))
     }

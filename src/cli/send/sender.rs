@@ -22,8 +22,6 @@ use super::{Batch, Format, SendCommand, Sink, Target, parameters, protobuf};
 #[derive(Default)]
 pub(super) struct Report {
     pub(super) tally: Tally,
-    /// What an older server has assumed. The user needs it once for each input.
-    pub(super) warning: Option<String>,
     /// Messages for the user, such as the rejected lines.
     pub(super) notes: Vec<String>,
 }
@@ -188,13 +186,6 @@ impl Sender {
                 self.report.tally.repeats += answer.repeats.unwrap_or(0) as u64;
                 self.report.tally.dropped += answer.dropped.unwrap_or(0) as u64;
 
-                // An older server says it in words.
-                let is_in_words = answer.notices.is_none() && !self.command.quiet;
-                if let Some(warning) = answer.warning.as_ref().filter(|_| is_in_words) {
-                    let line = batch.first_line;
-                    let text = format!("{}: from line {line} on: {warning}", self.name);
-                    self.report.warning.get_or_insert(text);
-                }
                 for (notice, count) in answer.notices.iter().flatten() {
                     self.report.tally.add_notice(&self.name, notice, *count);
                 }

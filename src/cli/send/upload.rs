@@ -42,8 +42,6 @@ pub(super) struct Uploader<'a> {
     is_slow: Option<bool>,
     /// Whether a request has failed. Then no further one starts.
     has_failed: bool,
-    /// The number of the last input for which the warning of an older server was printed.
-    warned: Option<u64>,
     /// The name of the input whose request has stopped the import.
     stopped_at: Option<String>,
     pub(super) tally: Tally,
@@ -73,9 +71,8 @@ struct Outcome {
     took: Duration,
 }
 
-/// A batch or a message of the input with this number.
+/// A batch or a message.
 struct Waiting {
-    input: u64,
     ticket: Option<Ticket>,
     outcome: Option<Outcome>,
 }
@@ -97,7 +94,6 @@ impl<'a> Uploader<'a> {
             waiting: VecDeque::new(),
             is_slow: None,
             has_failed: false,
-            warned: None,
             stopped_at: None,
             tally: Tally::default(),
         }
@@ -186,9 +182,8 @@ impl<'a> Uploader<'a> {
         if self.has_failed {
             return;
         }
-        let input = self.current().number;
         let outcome = Outcome { report, failure: None, took: Duration::ZERO };
-        self.waiting.push_back(Waiting { input, ticket: None, outcome: Some(outcome) });
+        self.waiting.push_back(Waiting { ticket: None, outcome: Some(outcome) });
         self.print_ready();
     }
 
@@ -196,16 +191,14 @@ impl<'a> Uploader<'a> {
     fn print_ready(&mut self) {
         let is_ready =
             |it: &mut Waiting| it.outcome.as_ref().is_some_and(|it| it.failure.is_none());
-        while let Some(Waiting { input, outcome: Some(outcome), .. }) =
-            self.waiting.pop_front_if(is_ready)
+        while let Some(Waiting { outcome: Some(outcome), .. }) = self.waiting.pop_front_if(is_ready)
         {
-            self.print(input, outcome.report);
+            self.print(outcome.report);
         }
     }
 
-    fn print(&mut self, input: u64, report: Report) {
-        let warning = report.warning.filter(|_| self.warned.replace(input) != Some(input));
-        for text in warning.iter().chain(&report.notes) {
+    fn print(&mut self, report: Report) {
+        for text in &report.notes {
             self.progress.suspend(|| note(text));
         }
         self.tally.add(report.tally);
@@ -215,13 +208,13 @@ impl<'a> Uploader<'a> {
     /// nothing about those behind the failure, because timing decides which of them were sent.
     fn stop(&mut self) -> anyhow::Result<()> {
         let mut stopped = Ok(());
-        for Waiting { input, outcome, .. } in std::mem::take(&mut self.waiting) {
+        for Waiting { outcome, .. } in std::mem::take(&mut self.waiting) {
             let Some(Outcome { report, failure, .. }) = outcome else { continue };
             if stopped.is_err() {
                 self.tally.add(report.tally);
                 continue;
             }
-            self.print(input, report);
+            self.print(report);
             if let Some((name, error)) = failure {
                 self.stopped_at = Some(name);
                 stopped = Err(error);
@@ -259,7 +252,7 @@ impl Sink for Uploader<'_> {
         let key = current.sender.key(current.batches, &batch);
         let request = Arc::new(Request { of_input: current.sender.clone(), batch, key });
         let ticket = self.queue.push(input, request, body_bytes, times);
-        self.waiting.push_back(Waiting { input, ticket: Some(ticket), outcome: None });
+        self.waiting.push_back(Waiting { ticket: Some(ticket), outcome: None });
 
         if !reads_ahead {
             return self.finish();

@@ -7,7 +7,6 @@ use needle_api::{JourneyDiff, StepDiff, StepTotals};
 use super::super::output::{HIT, Printer, plural, shown};
 use crate::cli::arguments::time::human_duration;
 use crate::cli::output::rows;
-use crate::cli::response_reader::label_or_name;
 use crate::terminal::{TextStyler, width, wrapped};
 
 /// The column with the name of the step.
@@ -23,9 +22,8 @@ pub(super) fn print(printer: &mut Printer, diff: &JourneyDiff) -> anyhow::Result
             plural(journey.errors as u64, "error")
         ))?;
     }
-    let row = |StepDiff { service, name, label, this, other, .. }: &StepDiff| {
-        let name = label_or_name(label, name);
-        let name = if name.is_empty() { "(logs only)" } else { name };
+    let row = |StepDiff { service, label, this, other, .. }: &StepDiff| {
+        let name = if label.is_empty() { "(logs only)" } else { label };
         (format!("{service} {name}"), *this, *other)
     };
     let steps = Vec::from_iter(diff.steps.iter().map(row));

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use needle_api::folded_depths;
 
-use crate::cli::response_reader::{Journey, Node, label_or_name};
+use crate::cli::response_reader::{Journey, Node};
 
 /// A node with a row.
 #[derive(Clone, Copy)]
@@ -38,9 +38,7 @@ fn without_repeats<'a>(
         parents.push(above.last().copied());
         above.push(at);
     }
-    let step = |at: usize, node: &'a Node| {
-        (parents[at], &node.service, label_or_name(&node.label, &node.name), &node.target)
-    };
+    let step = |at: usize, node: &'a Node| (parents[at], &node.service, &node.label, &node.target);
     let mut leads = HashMap::new();
     let mut is_telling = vec![false; nodes.len()];
     for (at, &ShownNode { node, .. }) in nodes.iter().enumerate().rev() {

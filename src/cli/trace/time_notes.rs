@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 
 use crate::cli::arguments::time::human_duration;
 use crate::cli::output::{clock, commas, shown};
-use crate::cli::response_reader::{Journey, label_or_name, timestamp};
+use crate::cli::response_reader::{Journey, timestamp};
 
 /// The lines for the times of services and targets, repeated spans, pauses and gaps.
 pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -> Vec<String> {
@@ -37,7 +37,7 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
             "repeated: {} x {} {}, total {total}, slowest {slowest}{failed}",
             commas(group.count as u64),
             group.service,
-            label_or_name(&group.label, &group.name)
+            &group.label
         )));
     }
     for pause in &journey.pauses {
@@ -54,8 +54,7 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
         let (length, start) = (human_duration(gap.duration_ns), clock(timestamp(gap.start), zone));
         lines.push(shown(&format!(
             "gap: {} {} has no records for {length} from {start} on",
-            node.service,
-            label_or_name(&node.label, &node.name)
+            node.service, &node.label
         )));
     }
     lines

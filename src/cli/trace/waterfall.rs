@@ -7,7 +7,7 @@ use needle_api::{FailureSource, Inference, JourneyError};
 use super::super::output::{
     RecordFormatter, clock, commas, level_style, paint_service, plural, shown,
 };
-use super::super::response_reader::{Journey, Node, Record, label_or_name};
+use super::super::response_reader::{Journey, Node, Record};
 use super::Logs;
 use super::bar::{Kind, Scale};
 use super::fold::FoldedTime;
@@ -315,7 +315,7 @@ impl<'a> Waterfall<'a> {
         let name = match (log_only, node.logs.len()) {
             (true, lines) => format!("(logs only) {}", plural(lines as u64, "line")),
             (false, _) => {
-                let label = label_or_name(&node.label, &node.name);
+                let label = &node.label;
                 // A row below a call shows its other side.
                 let target = node.target.as_ref().filter(|_| !row.has_children);
                 shown(&target.map_or(label.to_owned(), |it| format!("{label} on {it}")))

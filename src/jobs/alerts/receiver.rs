@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use needle_query::{Alert, RuleState, one_line};
-use parking_lot::Mutex;
 use needle_storage::http_error_cause;
+use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, Response, StatusCode};
 use serde_json::Value;

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use needle::fuzzing::{
-    check_settings, service_of_path, typed_duration, typed_size, typed_time,
-    typed_zone, without_negations,
+    check_settings, service_of_path, typed_duration, typed_size, typed_time, typed_zone,
+    without_negations,
 };
 use needle_query::{LogQl, Rule, duration_of, zone_of};
 use needle_storage::NodeRoles;

@@ -447,7 +447,10 @@ fn an_attribute_journey_id_keeps_its_name_in_sql() {
         let (engine, tenant) = (store.engine(), Tenant::default());
         let table = store.runtime.block_on(engine.sql(&tenant, statement.to_owned()));
         let table = table.expect("an answer");
-        assert_eq!((texts(&table).concat().concat(), table.notes.texts().len()), (value.to_owned(), notes));
+        assert_eq!(
+            (texts(&table).concat().concat(), table.notes.texts().len()),
+            (value.to_owned(), notes)
+        );
     }
 }
 

@@ -96,7 +96,11 @@ fn sorted_records_have_one_page_that_says_whether_more_match() {
     assert_eq!((attributes(&all.records, "ms").as_str(), all.notes.texts()), ("90 20 7 3", vec![]));
     let some = ask!(store, search, search(&text, 2)).unwrap();
     assert_eq!((attributes(&some.records, "ms").as_str(), some.next_cursor), ("90 20", None));
-    assert!(some.notes.texts()[0].contains("more than these 2 records"), "{:?}", some.notes.texts());
+    assert!(
+        some.notes.texts()[0].contains("more than these 2 records"),
+        "{:?}",
+        some.notes.texts()
+    );
 }
 
 #[test]

@@ -218,7 +218,8 @@ fn the_status_of_a_span_is_its_code_beside_a_number() {
 #[test]
 fn an_attribute_that_hides_the_durations_of_logs_gets_a_note() {
     let store = TestStore::of(&[log("duration", "12"), log("duration_ms", "2000")]);
-    let notes = |text| answer(&store.source(), &Executor::new(64 << 20), text).unwrap().notes.texts();
+    let notes =
+        |text| answer(&store.source(), &Executor::new(64 << 20), text).unwrap().notes.texts();
     assert!(notes("SELECT max(duration) FROM logs")[0].contains("use duration_ns"));
     assert!(notes("SELECT max(duration_ns) FROM logs").is_empty());
     check(&store, &[("SELECT max(duration), max(duration_ns) FROM logs", "12,2000000000")]);

@@ -21,7 +21,7 @@ use needle_storage::{ColumnScan, ReadError};
 use crate::journey::neighbors::NeighborReader;
 use crate::limits::{GRAPH_LATE_JOURNEYS_MAX, GRAPH_SAMPLED_RECORDS};
 use crate::output::completeness::completeness;
-use crate::response::{Notes, CompletenessState, GraphAnswer, GraphNode, PeerNaming};
+use crate::response::{CompletenessState, GraphAnswer, GraphNode, Notes, PeerNaming};
 use crate::rollups::reader::Reader;
 use crate::services::ServiceStats;
 use edges::{Callee, Edges};

@@ -11,7 +11,7 @@ use super::GraphScope;
 use super::sample::{JourneySample, Population};
 use crate::journey::neighbors::NeighborReader;
 use crate::output::completeness::completeness;
-use crate::response::{Notes, Journey, TimeSpentAnswer, TimeSpentStep};
+use crate::response::{Journey, Notes, TimeSpentAnswer, TimeSpentStep};
 use crate::rollups::reader::Reader;
 use crate::stitch::StitchOptions;
 

@@ -306,7 +306,12 @@ fn access_lines_that_differ_from_the_counted_spans_get_a_note() {
     let store = records.stored();
     let in_table = |text: &str| {
         let request = AggregateRequest { query: Query::parse(text).unwrap(), ..Default::default() };
-        store.runtime.block_on(store.engine().aggregate(&Tenant::default(), request)).unwrap().notes.texts()
+        store
+            .runtime
+            .block_on(store.engine().aggregate(&Tenant::default(), request))
+            .unwrap()
+            .notes
+            .texts()
     };
     let notes = store.run_in_every_state(|_| {
         let of_services = services(&store, "", (None, None)).notes.texts();
@@ -396,7 +401,9 @@ fn a_query_that_matches_no_request_of_a_service_gets_a_note() {
     records.of("mail", 2).log("req-7f3a9c1e", 0, false, "duration_ms=5");
     let store = records.stored();
     assert!(services(&store, "", (None, None)).notes.texts().is_empty());
-    assert!(services(&store, "tier:free", (None, None)).notes.texts()[0].contains("records of mail"));
+    assert!(
+        services(&store, "tier:free", (None, None)).notes.texts()[0].contains("records of mail")
+    );
     let suggested = services(&store, "is:request | where journey(tier:free)", (None, None));
     assert_eq!(suggested.services[0].requests, 1);
 }

@@ -176,16 +176,17 @@ mod tests {
 
     use super::*;
 
+    use crate::cli::response_reader::with_defaults;
+
     fn graph() -> (Vec<GraphNode>, Vec<Box<RawValue>>) {
         let nodes = r#"[{"service":"gateway"},{"service":"legacy-auth","inferred":true},{"service":"orders"},
                         {"service":"orders-\"db\"","external":true,"system":"postgresql"}]"#;
         let edges = r#"[{"caller":"gateway","callee":"orders","calls":1200,"errors":12,"p50_ns":90000000,"p95_ns":410000000,"p99_ns":1838000000,"percentiles_exact":true,"kind":"call"},
                         {"caller":"gateway","callee":"legacy-auth","calls":300,"p95_ns":7000000,"percentiles_exact":true,"kind":"call","inferred":true,"confidence":0.9},
                         {"caller":"orders","callee":"orders-\"db\"","calls":9,"p50_ns":1000000,"percentiles_exact":false,"kind":"message"}]"#;
-        (
-            needle_api::lenient(&mut serde_json::Deserializer::from_str(nodes)).unwrap(),
-            serde_json::from_str(edges).unwrap(),
-        )
+        let node = |raw: &RawValue| serde_json::from_str(raw.get()).unwrap();
+        let nodes = with_defaults::<GraphNode>(nodes).iter().map(|raw| node(raw)).collect();
+        (nodes, with_defaults::<GraphEdge>(edges))
     }
 
     #[test]
@@ -221,7 +222,8 @@ mod tests {
     fn what_was_not_looked_at_is_said() {
         let graph = |from: &str| {
             serde_json::from_str(&format!(
-                r#"{{"nodes":[],"edges":[],"inferred_from":{from},"missing_parents":2}}"#
+                r#"{{"nodes":[],"edges":[],"inferred_from":{from},"missing_parents":2,"unanswered":0,
+                    "completeness":{{"state":"complete","reasons":[],"shards_searched":1,"shards_failed":0}}}}"#
             ))
             .unwrap()
         };

@@ -96,7 +96,7 @@ fn approximate() -> (&'static str, String) {
     ("approximate", true.to_string())
 }
 
-/// The parameter for a query. A released server knows none, so an empty query is left out.
+/// The parameter for a query. None without words.
 fn query_parameter(
     words: &[String],
     server: &ServerArguments,
@@ -251,15 +251,15 @@ mod tests {
 
     #[test]
     fn a_table_for_reading() {
-        let services: Vec<ServiceSummary> = needle_api::lenient(&mut serde_json::Deserializer::from_str(
+        let services = crate::cli::response_reader::with_defaults::<ServiceSummary>(
             r#"[{"name":"gateway","spans":1200,"logs":60,"errors":12,"rate":21.0,
                  "error_ratio":0.0095,"requests_from":"server_spans","requests":60,
                  "failed_requests":6,"request_rate":1.0,"failed_share":0.1,"request_percentiles_exact":true,
                  "request_p50_ns":90000000,"request_p95_ns":410000000,"request_p99_ns":1838000000},
                 {"name":"legacy-auth","logs":48112,"rate":0.5,"error_ratio":0}]"#,
-        ))
-        .unwrap();
-        insta::assert_snapshot!(rows::table(&HEADER, services.iter().map(cells), 1).join("\n"), @r#"
+        );
+        let services = rows::parse::<ServiceSummary>(&services).unwrap();
+        insta::assert_snapshot!(rows::table(&HEADER, services.iter().map(|it| cells(&it.1)), 1).join("\n"), @r#"
     SERVICE      SPANS    LOGS  RATE/S  ERRORS  ERROR %   P50    P95    P99     FROM
     gateway      1,200      60    1.00       6     10.0  90ms  410ms  1.84s    spans
     legacy-auth      0  48,112    0.50       0      0.0     -      -      -  records

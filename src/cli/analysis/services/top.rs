@@ -147,13 +147,12 @@ mod tests {
 
     #[test]
     fn services_are_sorted_by_the_chosen_column() {
-        let services: Vec<Box<RawValue>> = serde_json::from_str(
+        let services = crate::cli::response_reader::with_defaults::<ServiceSummary>(
             r#"[{"name":"busy","spans":90,"logs":9,"errors":1,"p95_ns":5},
                 {"name":"broken","spans":5,"logs":0,"errors":4,"p95_ns":7},
                 {"name":"wordy","logs":999,"errors":9,"requests_from":"log_ids","requests":1},
                 {"name":"slow","spans":6,"logs":0,"errors":0,"p95_ns":900}]"#,
-        )
-        .unwrap();
+        );
         let mut services = rows::parse(&services).unwrap();
         for (key, first) in
             [(SortKey::Errors, "broken"), (SortKey::Rate, "busy"), (SortKey::P95, "slow")]

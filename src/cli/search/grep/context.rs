@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::Timestamp;
-use needle_api::{Completeness, RecordSource, lenient};
+use needle_api::{Completeness, RecordSource};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -32,9 +32,7 @@ struct Around {
     after: Vec<Box<RawValue>>,
     more_before: bool,
     more_after: bool,
-    #[serde(deserialize_with = "lenient")]
     sources: Vec<RecordSource>,
-    #[serde(deserialize_with = "lenient")]
     completeness: Completeness,
 }
 
@@ -110,7 +108,7 @@ fn window(
         parameters.extend(source.as_ref().map(|source| ("same", source.same.clone())));
         parameters.extend(extent.within.clone().map(|within| ("within", within)));
         parameters.extend(rows_parameter(extent.needs_rows));
-        let around: Around = client.ask_any_version("/api/v1/context", &mut parameters)?;
+        let around: Around = client.ask("/api/v1/context", &parameters)?;
         completeness.include(around.completeness);
         source = source.take().or(around.sources.into_iter().next());
         let before = Side { lines: context_lines(around.before)?, has_more: around.more_before };

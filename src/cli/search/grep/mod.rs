@@ -21,7 +21,8 @@ use super::selecting::SelectingArguments;
 use super::tail;
 use crate::cli::analysis::patterns;
 use crate::cli::arguments::{
-    FileArguments, FileFormat, OutputArguments, ServerArguments, TimeArguments, TimeRange, parse_query,
+    FileArguments, FileFormat, OutputArguments, ServerArguments, TimeArguments, TimeRange,
+    parse_query,
 };
 use crate::cli::client::{Client, Search};
 use crate::cli::files;
@@ -333,8 +334,7 @@ fn count(
     let notes = count.notes.texts();
     command.output.notes(&notes);
     if !count.completeness.is_partial() {
-        let printed =
-            Printed { has_matches: count.count > 0, notes: &notes, names_time: false };
+        let printed = Printed { has_matches: count.count > 0, notes: &notes, names_time: false };
         notes::print(command, client, typed, &printed);
     }
     Ok(verdict(count.count > 0, &count.completeness, command.allow_partial))

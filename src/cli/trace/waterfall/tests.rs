@@ -6,31 +6,31 @@ const JOURNEY: &str = r#"{
   "hubs": [{"id": "session-1", "reason": "shared by 12,000 traces"}],
   "start": "2026-11-20T13:03:11.204Z", "end": "2026-11-20T13:03:13.042Z", "duration_ns": 1838000000,
   "services": [
-    {"name": "gateway", "spans": 1, "logs": 0, "errors": 1, "inferred": false},
-    {"name": "auth", "spans": 0, "logs": 2, "errors": 0, "inferred": true},
-    {"name": "orders", "spans": 2, "logs": 0, "errors": 0, "inferred": false},
-    {"name": "payments", "spans": 1, "logs": 1, "errors": 2, "inferred": false},
-    {"name": "mailer", "spans": 1, "logs": 0, "errors": 0, "inferred": false}],
+    {"name": "gateway", "spans": 1, "logs": 0, "errors": 1, "self_time_ns": 0, "waiting_time_ns": 0, "exclusive_time_ns": 0, "inferred": false},
+    {"name": "auth", "spans": 0, "logs": 2, "errors": 0, "self_time_ns": 0, "waiting_time_ns": 0, "exclusive_time_ns": 0, "inferred": true},
+    {"name": "orders", "spans": 2, "logs": 0, "errors": 0, "self_time_ns": 0, "waiting_time_ns": 0, "exclusive_time_ns": 0, "inferred": false},
+    {"name": "payments", "spans": 1, "logs": 1, "errors": 2, "self_time_ns": 0, "waiting_time_ns": 0, "exclusive_time_ns": 0, "inferred": false},
+    {"name": "mailer", "spans": 1, "logs": 0, "errors": 0, "self_time_ns": 0, "waiting_time_ns": 0, "exclusive_time_ns": 0, "inferred": false}],
   "nodes": [
-    {"node_id": "a", "parent_node_id": null, "depth": 0, "service": "gateway", "name": "POST /checkout", "start": "2026-11-20T13:03:11.204Z",
+    {"node_id": "a", "parent_node_id": null, "depth": 0, "service": "gateway", "label": "POST /checkout", "start": "2026-11-20T13:03:11.204Z",
      "duration_ns": 1838000000, "status": "error", "critical": true, "span": {"kind": "span"}, "children": 3},
-    {"node_id": "b", "parent_node_id": "a", "depth": 1, "service": "auth", "name": "", "start": "2026-11-20T13:03:11.208Z", "duration_ns": 4000000,
-     "inferred": {"reason": "same request id, inside the span in time", "confidence": 0.8}, "span": null,
+    {"node_id": "b", "parent_node_id": "a", "depth": 1, "service": "auth", "label": "", "start": "2026-11-20T13:03:11.208Z", "duration_ns": 4000000,
+     "inferred": {"reason": "same request id, inside the span in time", "confidence": 0.8, "candidates": []}, "span": null,
      "logs": [
        {"kind": "log", "timestamp": "2026-11-20T13:03:11.208Z", "service": "auth", "severity": "info", "severity_number": 9, "body": "token \u001b[31mok", "request_ids": ["7F3A9C1E"]},
-       {"kind": "log", "timestamp": "2026-11-20T13:03:11.212Z", "service": "auth", "severity": "warn", "severity_number": 13, "body": "near expiry", "attributes": {"ttl": 7}}]},
-    {"node_id": "c", "parent_node_id": "a", "depth": 1, "service": "orders", "name": "reserve a rather long list of stock keeping units", "start": "2026-11-20T13:03:11.235Z",
+       {"kind": "log", "timestamp": "2026-11-20T13:03:11.212Z", "service": "auth", "severity": "warn", "severity_number": 13, "body": "near expiry", "row": {"message": ["near expiry"], "pairs": [{"key": "ttl", "value": ["7"], "kind": "field"}]}}]},
+    {"node_id": "c", "parent_node_id": "a", "depth": 1, "service": "orders", "label": "reserve a rather long list of stock keeping units", "start": "2026-11-20T13:03:11.235Z",
      "duration_ns": 28000000, "span": {"kind": "span"}},
-    {"node_id": "d", "parent_node_id": "a", "depth": 1, "service": "orders", "name": "pay", "start": "2026-11-20T13:03:11.264Z",
+    {"node_id": "d", "parent_node_id": "a", "depth": 1, "service": "orders", "label": "pay", "start": "2026-11-20T13:03:11.264Z",
      "duration_ns": 1778000000, "critical": true, "span": {"kind": "span"}},
-    {"node_id": "e", "parent_node_id": "d", "depth": 2, "service": "payments", "name": "charge", "start": "2026-11-20T13:03:11.294Z",
+    {"node_id": "e", "parent_node_id": "d", "depth": 2, "service": "payments", "label": "charge", "start": "2026-11-20T13:03:11.294Z",
      "duration_ns": 1700000000, "status": "error", "critical": true, "flags": ["conflict"], "span": {"kind": "span"},
-     "logs": [{"kind": "log", "timestamp": "2026-11-20T13:03:12.994Z", "service": "payments", "severity": "error", "severity_number": 17, "body": "card declined", "attributes": {"code": 51}}]},
-    {"node_id": "f", "parent_node_id": null, "depth": 0, "service": "", "name": "", "start": "2026-11-20T13:03:12Z", "missing": true},
-    {"node_id": "g", "parent_node_id": "f", "depth": 1, "service": "mailer", "name": "send", "start": "2026-11-20T13:03:12.9Z", "duration_ns": 900, "span": {"kind": "span"}}],
+     "logs": [{"kind": "log", "timestamp": "2026-11-20T13:03:12.994Z", "service": "payments", "severity": "error", "severity_number": 17, "body": "card declined", "row": {"message": ["card declined"], "pairs": [{"key": "code", "value": ["51"], "kind": "field"}]}}]},
+    {"node_id": "f", "parent_node_id": null, "depth": 0, "service": "", "label": "", "start": "2026-11-20T13:03:12Z", "missing": true},
+    {"node_id": "g", "parent_node_id": "f", "depth": 1, "service": "mailer", "label": "send", "start": "2026-11-20T13:03:12.9Z", "duration_ns": 900, "span": {"kind": "span"}}],
   "linked": [{"trace_id": "00000000000000000000000000000abc"}],
   "clock": [{"service": "orders", "instance": "orders-1", "offset_ns": -14000000, "confidence": 0.9}],
-  "completeness": {"state": "partial", "missing_parents": 1, "reasons": ["1 missing parent"]}}"#;
+  "completeness": {"state": "partial", "shards_searched": 1, "shards_failed": 0, "reasons": ["1 missing parent"]}}"#;
 
 fn drawn(look: RenderOptions) -> String {
     let journey: Journey = serde_json::from_str(JOURNEY).unwrap();
@@ -81,7 +81,7 @@ fn a_journey_in_80_columns() {
 fn a_deep_tree_stays_narrow_and_says_how_deep_it_is() {
     let node = |depth: usize| {
         format!(
-            r#"{{"node_id": "{depth}", "depth": {depth}, "service": "shop", "name": "call", "start": "2026-11-20T13:03:11.204Z", "span": {{"kind": "span"}}}}"#
+            r#"{{"node_id": "{depth}", "depth": {depth}, "service": "shop", "label": "call", "start": "2026-11-20T13:03:11.204Z", "span": {{"kind": "span"}}}}"#
         )
     };
     let nodes: Vec<String> = (0..500).map(node).collect();
@@ -179,8 +179,10 @@ fn a_tree_that_returns_to_upper_levels_keeps_its_lines() {
 
 #[test]
 fn several_possible_parents_are_marked() {
-    let json =
-        JOURNEY.replace(r#""confidence": 0.8}"#, r#""confidence": 0.4, "candidates": ["c", "d"]}"#);
+    let json = JOURNEY.replace(
+        r#""confidence": 0.8, "candidates": []}"#,
+        r#""confidence": 0.4, "candidates": ["c", "d"]}"#,
+    );
     let journey: Journey = serde_json::from_str(&json).unwrap();
     let picture = Waterfall::new(&journey, LOOK, TextStyler::default(), &TimeZone::UTC)
         .lines()

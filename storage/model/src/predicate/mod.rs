@@ -48,9 +48,8 @@ use crate::conventions::duration_keys;
 use crate::field_stats::FieldCounts;
 use crate::labels::Derived;
 use crate::{
-    CanonicalId, ColumnValue, IdHash, IdTerm, Record, RecordField, RecordsView, Severity, Signal,
-    SpanId, SpanKind, StatusCode, UnixNanos, Within, attribute_column, column, record_batches,
-    terms_of_word,
+    ColumnValue, IdHash, Record, RecordField, RecordsView, Severity, Signal, SpanKind, StatusCode,
+    UnixNanos, Within, attribute_column, column, record_batches, terms_of_word,
 };
 
 pub(crate) use attributes::attribute_of;
