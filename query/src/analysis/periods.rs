@@ -24,9 +24,8 @@ pub(crate) fn periods(
     let (first, last) = bounds.unwrap_or((now, now));
     let after_last = last.saturating_add_signed(1);
     // A range with only a start ends now. The future is no silence.
-    let present = now.max(after_last);
-    let end = request.end.or(request.start.and(Some(present)));
-    let end = end.map_or(after_last, |end| end.min(present));
+    let end = request.end.or(request.start.is_some_and(|start| start < now).then_some(now));
+    let end = end.map_or(after_last, |end| end.min(now.max(after_last)));
     let start = request.start.unwrap_or(first).max(first).min(end);
     let range = start..end;
     if let Some(baseline) = given_baseline(request, &range)? {

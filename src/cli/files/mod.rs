@@ -97,10 +97,17 @@ pub(crate) fn closed_range_of_activity(
     now: &ZonedDateTime,
     default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
-    match named().and_then(Files::range_of_own_times) {
-        Some(all) => Ok(filled(time.range(now)?, all)),
-        None => closed_range(time, now, default),
+    let given = time.range(now)?;
+    let mut range = match named().and_then(Files::range_of_own_times) {
+        Some(all) => filled(given, all),
+        None => closed_range(time, now, default)?,
+    };
+
+    // After one record from the future, all other services would seem to be silent too.
+    if given.end.is_none() && given.start.is_some_and(|start| start < now.timestamp()) {
+        range.end = range.end.min(Some(now.timestamp()));
     }
+    Ok(range)
 }
 
 /// The end of that range, for the UI and for assistants.

@@ -175,7 +175,7 @@ fn cells(service: &ServiceSummary) -> [String; 10] {
         shown(&service.name),
         commas(service.spans),
         commas(service.logs),
-        format!("{rate:.2}"),
+        if rate > 0.0 && rate < 0.005 { "<0.01".to_owned() } else { format!("{rate:.2}") },
         commas(errors),
         error_share.map_or("-".to_owned(), |share| format!("{:.1}", share * 100.0)),
         p50,
