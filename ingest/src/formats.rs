@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use needle_storage::model::message::MessageParser;
 use needle_storage::{DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
 use crate::boundaries::{self, Doubt, Plan};
@@ -47,6 +48,10 @@ impl RequestDecoder for Decoder {
         let mut decoded = decoded.map_err(|error| error.to_string())?;
         lines::fold(&mut decoded, records_max);
         Ok(decoded)
+    }
+
+    fn message_parser(&self) -> Option<MessageParser> {
+        Some(lines::message_of_body)
     }
 
     fn description(&self) -> String {

@@ -35,9 +35,7 @@ mod validate;
 pub use body::MayStayOpen;
 pub use formats::{Preview, Previewer, decoder};
 pub use line_formats::LineFormat;
-pub use lines::{
-    BodyFilter, Charset, CutLine, LineCutter, TextDecoder, TextNotice, message_of_body, workload_of,
-};
+pub use lines::{BodyFilter, Charset, CutLine, LineCutter, TextDecoder, TextNotice, workload_of};
 pub use notes::ClientAddress;
 pub use policy::{DropRule, PolicyOutcome, StoragePolicy};
 pub use redaction::{Redaction, RedactionCounts};

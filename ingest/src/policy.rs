@@ -3,7 +3,7 @@
 use arrow::array::BooleanArray;
 use arrow::compute::filter_record_batch;
 use needle_storage::DecodedRequest;
-use needle_storage::model::message::LineReader;
+use needle_storage::model::message::MessageParser;
 use needle_storage::model::{RecordsView, Tenant};
 use needle_storage::predicate::RecordFilter;
 
@@ -44,7 +44,7 @@ impl StoragePolicy {
         &self,
         tenant: &Tenant,
         id_keys: &IdFinder,
-        message_of: LineReader,
+        message_of: MessageParser,
         decoded: &mut DecodedRequest,
         table_rows: &TableRows,
     ) -> PolicyOutcome {

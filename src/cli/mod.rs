@@ -157,7 +157,6 @@ fn choose_source(command: &Command, matches: &ArgMatches) -> anyhow::Result<()> 
 
 /// Runs the command and returns its exit code.
 pub fn main() -> ExitCode {
-    needle_storage::model::message::set_line_reader(needle_ingest::message_of_body);
     if let Some(code) = crate::statement_process::run_if_asked() {
         return code;
     }

@@ -140,7 +140,7 @@ pub fn compound_of(
     }
     let (first, _) = segments.first().ok_or("there is no shard")?;
     let named = ShardMeta { id: ShardMeta::compound_id(&first.id), ..first.clone() };
-    let files = summarize(summarizer, &segments, &|| false)?;
+    let files = summarize(summarizer, None, &segments, &|| false)?;
     let files = files.into_iter().map(|(name, content)| (name, shard::pack(&content))).collect();
     let mut writer = CompoundWriter::new();
     let mut pieces = writer.add(segments, files)?;

@@ -14,6 +14,7 @@ mod format_page_tests;
 pub mod fuzzing;
 mod id_index;
 mod layout;
+mod legacy;
 mod local_object_store;
 mod memtable;
 mod metadata;

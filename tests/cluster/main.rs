@@ -34,6 +34,7 @@ mod metrics_page;
 mod network;
 mod nodes;
 mod object_store;
+mod old_data;
 mod outages;
 mod own_time;
 mod postgresql;

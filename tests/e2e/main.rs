@@ -59,6 +59,7 @@ mod lost_spans;
 mod mcp;
 mod metrics;
 mod nezha;
+mod old_data;
 mod openstack;
 mod ordinary_clients;
 mod original_lines;

@@ -93,7 +93,7 @@ pub(crate) use reader::LineReader;
 pub(crate) use request::decode;
 pub(crate) use service_keys::{UNKNOWN_SERVICE, service_labels};
 pub(crate) use span_rows::SpanAppender;
-pub use stored_body::message_of_body;
+pub(crate) use stored_body::message_of_body;
 
 #[cfg(test)]
 mod evidence_tests;

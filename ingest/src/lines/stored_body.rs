@@ -29,7 +29,7 @@ const PRESENT: UnixNanos = UnixNanos(1_798_761_600_000_000_000);
 static SETTINGS: LazyLock<IngestSettings> = LazyLock::new(IngestSettings::default);
 
 /// Returns the message within a body, or else the body.
-pub fn message_of_body(body: &str) -> Cow<'_, str> {
+pub(crate) fn message_of_body(body: &str) -> Cow<'_, str> {
     let text = without_text_colours(body);
     let times = TimestampParser::at(PRESENT);
     let mut reader = TextReader {

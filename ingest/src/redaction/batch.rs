@@ -10,7 +10,7 @@ use arrow::array::{
 use arrow::datatypes::Int32Type;
 use needle_storage::DecodedRequest;
 use needle_storage::model::colours::without_colours;
-use needle_storage::model::message::{LineReader, place_of, place_within};
+use needle_storage::model::message::{MessageParser, place_of, place_within};
 use needle_storage::model::{MESSAGE_KEY, ORIGINAL_KEY, RecordsView, Value, ValueKind, column};
 
 use super::columns::{Edits, coded_text, edited, with_edited_dictionary};
@@ -34,7 +34,7 @@ pub(crate) type TableRows = HashSet<String, ahash::RandomState>;
 pub(crate) fn redact(
     rules: &Redaction,
     id_keys: &IdFinder,
-    message_of: LineReader,
+    message_of: MessageParser,
     decoded: &mut DecodedRequest,
     table_rows: &TableRows,
 ) -> RedactionCounts {
@@ -57,7 +57,7 @@ pub(crate) fn redact(
 
 struct BatchPass<'a> {
     redactor: Redactor<'a>,
-    message_of: LineReader,
+    message_of: MessageParser,
     view: &'a RecordsView<'a>,
     attributes: &'a MapArray,
     keys_and_values: [&'a StringArray; 2],
@@ -82,7 +82,7 @@ struct BatchPass<'a> {
 impl<'a> BatchPass<'a> {
     fn new(
         redactor: Redactor<'a>,
-        message_of: LineReader,
+        message_of: MessageParser,
         records: &'a RecordBatch,
         view: &'a RecordsView<'a>,
     ) -> Self {

@@ -61,7 +61,7 @@ pub mod column {
     pub const APP_LINE: &str = "app_line";
     /// Logs: the [form](crate::line_forms) of the line; null if it is not known.
     pub const LINE_FORM: &str = "line_form";
-    /// Logs: the [place](crate::message) of the message; null before shard format 7.
+    /// Logs: the [place](crate::message) of the message.
     pub const MESSAGE_PLACE: &str = "message_place";
     /// Spans: end minus start, nanoseconds.
     pub const DURATION: &str = "duration";

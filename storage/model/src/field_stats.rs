@@ -128,7 +128,7 @@ impl FieldCounts {
     }
 
     /// Counts the fields of scopes, events and links of some rows.
-    pub fn add_parts(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
+    fn add_parts(&mut self, view: &RecordsView<'_>, rows: &[u32]) {
         for (json, count) in view.scope().into_iter().flat_map(|scopes| by_text(scopes, rows)) {
             add_each(&mut self.scope, entries(Within::Scope, json), count);
         }

@@ -38,7 +38,7 @@ pub(super) fn usual_letter(c: char) -> Option<char> {
 }
 
 /// Whether a text has a variant.
-pub fn has_letter_variants(text: &str) -> bool {
+pub(crate) fn has_letter_variants(text: &str) -> bool {
     text.chars().any(|c| usual_letter(c).is_some())
 }
 

@@ -51,7 +51,7 @@ pub use field_stats::FieldCounts;
 pub(crate) use ids::IdField;
 pub use ids::{CanonicalId, IdHash, IdTerm, SpanId, TraceId};
 pub use json_scalars::JsonScalar;
-pub use letter_variants::{has_letter_variants, with_usual_letters};
+pub use letter_variants::with_usual_letters;
 pub use number_column::{NumberColumn, Numbers};
 pub use predicate::failure;
 pub use record::{

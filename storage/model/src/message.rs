@@ -11,15 +11,16 @@
 //! | `8,11` | the 11 bytes from byte 8 on |
 //! | `\8,11`, `\24,` | the same, with the escapes of JSON decoded |
 //! | `=not paid` | this text |
+//! | `?` and one of these | the same, as a *late* place |
 //!
 //! An event may have no body or an empty one, such as an exception of OpenTelemetry's SDKs. Its
 //! *event message* is its `exception.message`, or else its name. That is its message and its line.
 //!
-//! The logs of shard format 6 and before have no place. The [line reader](set_line_reader) of
-//! ingest finds their message each time that a query asks for it.
+//! A late place is never stored. A reader finds it for a log that was indexed without a place, so
+//! searches see the texts of that log only as written. The message of a log without any place is
+//! its body.
 
 use std::borrow::Cow;
-use std::sync::OnceLock;
 
 use crate::conventions::EXCEPTION_MESSAGE;
 use crate::escapes::unescape;
@@ -27,18 +28,11 @@ use crate::escapes::unescape;
 /// The place of a message that is the body.
 pub const WHOLE_BODY: &str = "";
 
-/// Returns the message within a body, or else the body.
-pub type LineReader = fn(&str) -> Cow<'_, str>;
+/// The first character of a late place.
+pub const LATE_MARK: char = '?';
 
-static LINE_READER: OnceLock<LineReader> = OnceLock::new();
-
-/// Sets the reader for logs without a place. Until then, their message is their body.
-///
-/// The reader is a part of ingest, which depends on this crate. So the program sets it when it
-/// starts. Further calls have no effect.
-pub fn set_line_reader(reader: LineReader) {
-    LINE_READER.get_or_init(|| reader);
-}
+/// Returns the message within a body, or else the body. Ingest has such a parser.
+pub type MessageParser = fn(&str) -> Cow<'_, str>;
 
 /// Returns the place of a message, or else its text.
 pub fn place_of(body: &str, message: &str) -> String {
@@ -68,10 +62,8 @@ fn range_of(body: &str, part: &str) -> Option<String> {
 /// Returns the message of a log.
 #[inline]
 pub(crate) fn of<'t>(body: &'t str, place: Option<&'t str>) -> Cow<'t, str> {
-    match place {
-        Some(place) => inner(body, place).unwrap_or(Cow::Borrowed(body)),
-        None => LINE_READER.get().map_or(Cow::Borrowed(body), |read| read(body)),
-    }
+    let place = place.map(|place| place.strip_prefix(LATE_MARK).unwrap_or(place));
+    place.and_then(|place| inner(body, place)).unwrap_or(Cow::Borrowed(body))
 }
 
 /// The key of the attribute that an event message prefers to the name of the event.
@@ -86,12 +78,13 @@ pub(crate) fn without_body<'t>(
     texts.into_iter().flatten().find(|text| !text.is_empty())
 }
 
-/// Returns the message at a place, unless it is the body.
+/// Returns the message at a place, unless it is the body or the place is late.
 #[inline]
 pub(crate) fn inner<'t>(body: &'t str, place: &'t str) -> Option<Cow<'t, str>> {
-    match place.bytes().next()? {
-        b'=' => Some(Cow::Borrowed(&place[1..])),
-        b'\\' => split(body, &place[1..]).map(|[_, escaped, _]| Cow::Owned(unescape(escaped))),
+    match place.chars().next()? {
+        LATE_MARK => None,
+        '=' => Some(Cow::Borrowed(&place[1..])),
+        '\\' => split(body, &place[1..]).map(|[_, escaped, _]| Cow::Owned(unescape(escaped))),
         _ => split(body, place).map(|[_, message, _]| Cow::Borrowed(message)),
     }
 }

@@ -11,6 +11,7 @@ use super::flush::{FlushError, NewShard, ShardWriter};
 use super::purge_filter::PurgeFilter;
 use super::rewrite::{RewriteOutcome, reading};
 use super::upload::Upload;
+use crate::legacy::is_legacy;
 use crate::model::UnixNanos;
 use crate::ownership::shard_path;
 use crate::read::snapshot::summarize;
@@ -114,8 +115,8 @@ impl ShardWriter {
             && bytes + shard.bytes <= self.merge_bytes_max / ROLLUP_BYTES_SHARE
     }
 
-    /// A segment without its deleted and expired records; none if no record remains. It keeps its
-    /// id if it is unchanged.
+    /// A segment in the current format, without its deleted and expired records; none if no record
+    /// remains. It keeps its id if it is unchanged.
     fn purged(
         &self,
         segment: &ShardMeta,
@@ -127,9 +128,9 @@ impl ShardWriter {
         }
         let bytes = reading(segment, || read_verified(self.objects.as_ref(), segment))?;
         let changed = reading(segment, || -> Result<_, ShardError> {
-            let reader = ShardReader::of_bytes(segment, bytes.clone())?;
+            let reader = ShardReader::of_bytes(segment, bytes.clone())?.with_parser(self.parser);
             let remaining = || Ok((leaving.surviving_records(&reader)?, reader.column_types()));
-            leaving.drops_any(&reader)?.then(remaining).transpose()
+            (is_legacy(segment.format) || leaving.drops_any(&reader)?).then(remaining).transpose()
         })?;
         let Some((batches, columns)) = changed else { return Ok(Some((segment.clone(), bytes))) };
         if batches.iter().all(|batch| batch.num_rows() == 0) {
@@ -163,7 +164,7 @@ impl ShardWriter {
         stop: &dyn Fn() -> bool,
     ) -> Option<RollupFiles> {
         let Some(summarizer) = self.summarizer else { return Some(RollupFiles::new()) };
-        let files = summarize(summarizer, segments, stop).ok()?;
+        let files = summarize(summarizer, self.parser, segments, stop).ok()?;
         Some(files.into_iter().map(|(name, content)| (name, pack(&content))).collect())
     }
 }

@@ -14,7 +14,9 @@ use super::claim::{Claim, LocalClaim};
 use crate::catalog::{Catalog, CatalogError, Checkpoint, FlushCommit};
 use crate::clock::Clock;
 use crate::id_index::{MeteredIdIndex, ShardKeys};
+use crate::legacy;
 use crate::memtable::{ImmutableMemtable, TombstonesByTenant};
+use crate::model::message::MessageParser;
 use crate::model::{IdHash, RecordId, Signal, Tenant, UnixNanos};
 use crate::ownership::{ShardName, shard_path};
 use crate::read::snapshot::Summarizer;
@@ -56,6 +58,8 @@ pub(crate) struct ShardWriter {
     pub(crate) id_index: Arc<MeteredIdIndex>,
     /// Computes the files of rollups. Without one they have none.
     pub(crate) summarizer: Option<Summarizer>,
+    /// Finds the messages of logs that were stored without their place.
+    pub(crate) parser: Option<MessageParser>,
 }
 
 /// The result of a flush.
@@ -189,7 +193,7 @@ impl ShardWriter {
         if !self.catalog.has_column_types(tenant)? {
             let mut shards = self.catalog.shards()?;
             shards.retain(|shard| {
-                shard.tenant == *tenant && shard.format >= shard::FIRST_TYPED_FORMAT
+                shard.tenant == *tenant && legacy::shares_column_types(shard.format)
             });
             // A query reports a shard that cannot be read.
             let segments = shards.iter().rev().filter_map(|shard| self.segments_of(shard).ok());

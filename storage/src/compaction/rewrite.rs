@@ -41,6 +41,7 @@ impl ShardWriter {
     ) -> Result<RewriteOutcome, FlushError> {
         let readers = shards.iter().map(|shard| {
             reading(shard, || ShardReader::open(self.objects.clone(), (*shard).clone()))
+                .map(|reader| reader.with_parser(self.parser))
         });
         let readers: Vec<ShardReader> = readers.collect::<Result<_, _>>()?;
         let sizes = Vec::from_iter(readers.iter().map(ShardReader::memory_bytes));

@@ -4,17 +4,20 @@
 use bytes::Bytes;
 
 use crate::bits::{BitReader, BitWriter, UNARY_MAX};
+use crate::model::IdHash;
 
 /// A block's length; only the last block of a run is shorter. Disks read about this much at once.
 pub(super) const BLOCK_BYTES: usize = 4 << 10;
 /// The checksum and the number of entries. The key of the first entry follows.
 const KEY_OFFSET: usize = 4 + 2;
 
-/// The number of high bits of a hash that a new run stores. Among 2^40 entries an absent id matches
+/// The number of high bits of a hash that a run stores. Among 2^40 entries an absent id matches
 /// with p = 1/256, which costs a lookup in a shard's own index.
 pub(super) const KEY_BITS: u32 = 48;
-/// The number of bits in runs of version 2, and in those that are merged from them.
-pub(super) const SHORT_KEY_BITS: u32 = 36;
+/// The length of a stored key.
+pub(super) const KEY_BYTES: usize = KEY_BITS as usize / 8;
+/// The bytes before the entries.
+const HEAD_BYTES: usize = KEY_OFFSET + KEY_BYTES;
 
 // Every entry takes at least one bit, so that the number of entries fits into its two bytes.
 const _: () = assert!(BLOCK_BYTES * 8 <= u16::MAX as usize);
@@ -29,8 +32,6 @@ pub(super) struct Entry {
 /// How the entries of a run are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EntryEncoding {
-    /// The number of high bits of a hash that make a key.
-    pub(super) key_bits: u32,
     /// The number of low bits of a gap that are written unchanged; the higher part is unary (Rice
     /// coding).
     pub(super) gap_bits: u32,
@@ -40,23 +41,9 @@ pub(super) struct EntryEncoding {
 
 impl EntryEncoding {
     /// The smallest encoding for about this many entries.
-    pub(super) fn of(key_bits: u32, entries: u64, groups: u32) -> EntryEncoding {
-        let gap = (1_u64 << key_bits) / entries.max(1);
-        EntryEncoding { key_bits, gap_bits: gap.max(1).ilog2(), groups }
-    }
-
-    /// The length of a stored key.
-    pub(super) fn key_bytes(self) -> usize {
-        self.key_bits.div_ceil(8) as usize
-    }
-
-    /// Appends the stored form of a key.
-    pub(super) fn write_key(self, key: u64, out: &mut Vec<u8>) {
-        out.extend(&key.to_le_bytes()[..self.key_bytes()]);
-    }
-
-    fn head_bytes(self) -> usize {
-        KEY_OFFSET + self.key_bytes()
+    pub(super) fn of(entries: u64, groups: u32) -> EntryEncoding {
+        let gap = (1_u64 << KEY_BITS) / entries.max(1);
+        EntryEncoding { gap_bits: gap.max(1).ilog2(), groups }
     }
 
     pub(super) fn group_bits(self) -> u32 {
@@ -79,6 +66,19 @@ impl BlockAddress {
         hasher.update(covered);
         hasher.finalize()
     }
+}
+
+/// The keys of some hashes, sorted and each once.
+pub(super) fn sorted_keys(hashes: &[IdHash]) -> Vec<u64> {
+    let mut keys: Vec<u64> = hashes.iter().map(|hash| hash.key(KEY_BITS)).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    keys
+}
+
+/// Appends the stored form of a key.
+pub(super) fn write_key(key: u64, out: &mut Vec<u8>) {
+    out.extend(&key.to_le_bytes()[..KEY_BYTES]);
 }
 
 /// The key in these bytes.
@@ -115,7 +115,7 @@ impl BlockWriter {
                 let gap = entry.key - last.key;
                 let unary = gap >> self.coding.gap_bits;
                 let more = unary.saturating_add(u64::from(1 + self.coding.gap_bits + group_bits));
-                let body_bits = (BLOCK_BYTES - self.coding.head_bytes()) * 8;
+                let body_bits = (BLOCK_BYTES - HEAD_BYTES) * 8;
                 if unary > UNARY_MAX || self.bits.bits() + more as usize > body_bits {
                     return false;
                 }
@@ -133,7 +133,7 @@ impl BlockWriter {
     pub(super) fn finish(&mut self, address: BlockAddress, is_last: bool) -> (Vec<u8>, u64) {
         let mut bytes = vec![0; 4];
         bytes.extend(self.count.to_le_bytes());
-        self.coding.write_key(self.first, &mut bytes);
+        write_key(self.first, &mut bytes);
         bytes.extend(self.bits.take_bytes());
         if !is_last {
             bytes.resize(BLOCK_BYTES, 0);
@@ -162,7 +162,7 @@ impl Block {
         first: Option<u64>,
     ) -> Result<Block, String> {
         let wrong = |what: &str| Err(format!("block {} {what}", address.block));
-        if bytes.len() < coding.head_bytes() {
+        if bytes.len() < HEAD_BYTES {
             return wrong("is cut");
         }
         if bytes[..4] != address.checksum(&bytes[4..]).to_le_bytes() {
@@ -176,7 +176,7 @@ impl Block {
     }
 
     pub(super) fn first_key(&self) -> u64 {
-        key_of(&self.bytes[KEY_OFFSET..self.coding.head_bytes()])
+        key_of(&self.bytes[KEY_OFFSET..HEAD_BYTES])
     }
 
     /// Its entries, in order; an error if the bits encode no entry.
@@ -187,7 +187,7 @@ impl Block {
             left: u16::from_le_bytes([self.bytes[4], self.bytes[5]]),
             key: self.first_key(),
             is_first: true,
-            bits: BitReader::new(&self.bytes[self.coding.head_bytes()..]),
+            bits: BitReader::new(&self.bytes[HEAD_BYTES..]),
         }
     }
 }
@@ -209,7 +209,7 @@ impl BlockEntries<'_> {
             self.key += unary << self.coding.gap_bits | self.bits.take(self.coding.gap_bits)?;
         }
         let group = self.bits.take(self.group_bits)? as u32;
-        (group < self.coding.groups && self.key >> self.coding.key_bits == 0)
+        (group < self.coding.groups && self.key >> KEY_BITS == 0)
             .then_some(Entry { key: self.key, group })
     }
 }
@@ -260,7 +260,7 @@ mod tests {
             entries in any_entries(1000),
             entries_max in 1..1_u64 << 34, is_last: bool,
         ) {
-            let coding = EntryEncoding::of(KEY_BITS, entries_max, 1000);
+            let coding = EntryEncoding::of(entries_max, 1000);
             let (fitting, bytes, first) = written(&entries, coding, is_last);
             prop_assert!(!fitting.is_empty());
             prop_assert!(bytes.len() == BLOCK_BYTES || is_last && bytes.len() < BLOCK_BYTES);
@@ -274,7 +274,7 @@ mod tests {
             at: prop::sample::Index,
             bit in 0..8,
         ) {
-            let coding = EntryEncoding::of(KEY_BITS, entries.len() as u64, 3);
+            let coding = EntryEncoding::of(entries.len() as u64, 3);
             let (_, bytes, first) = written(&entries, coding, true);
             let mut flipped = bytes.clone();
             flipped[at.index(bytes.len())] ^= 1_u8 << bit;
@@ -288,13 +288,13 @@ mod tests {
 
     #[test]
     fn groups_take_as_many_bits_as_they_need() {
-        let bits = |groups| EntryEncoding::of(KEY_BITS, 1, groups).group_bits();
+        let bits = |groups| EntryEncoding::of(1, groups).group_bits();
         assert_eq!([0, 1, 2, 3, 4, 5, 10_000, u32::MAX].map(bits), [0, 0, 1, 2, 2, 3, 14, 32]);
     }
 
     #[test]
     fn invalid_entries_are_an_error() {
-        let coding = EntryEncoding { key_bits: KEY_BITS, gap_bits: 4, groups: 3 };
+        let coding = EntryEncoding { gap_bits: 4, groups: 3 };
         // A correct checksum over a group that does not exist, and over more entries than there are
         // bits.
         for (count, body) in [(1_u16, [0b11_u8]), (9, [0])] {

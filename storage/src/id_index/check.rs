@@ -7,6 +7,7 @@ use std::sync::Arc;
 use object_store::ObjectStore;
 use object_store::path::Path;
 
+use super::block::{KEY_BITS, sorted_keys};
 use super::flush_groups::FlushGroups;
 use super::registry::RunSize;
 use super::run::Run;
@@ -81,6 +82,8 @@ impl VerifiedRuns {
                 .and_then(|run| run.verify().map(|()| run))
             {
                 Ok(run) => runs.push(run),
+                // An index node rebuilds it; until then it covers nothing.
+                Err(IdIndexError::Older { .. }) => {}
                 Err(IdIndexError::Damaged { path, found }) => {
                     complaints.push((path, found));
                     damaged.push(size.run);
@@ -140,12 +143,12 @@ impl VerifiedRuns {
                 continue;
             }
             let mut found = BTreeSet::new();
-            for keys in run.keys_of(&missed).chunks(KEYS_AT_ONCE) {
+            for keys in sorted_keys(&missed).chunks(KEYS_AT_ONCE) {
                 run.find_entries(keys, &mut 0, &mut |entry| {
                     found.extend(groups.contains(&entry.group).then_some(entry.key));
                 })?;
             }
-            missed.retain(|hash| !found.contains(&hash.key(run.header().coding.key_bits)));
+            missed.retain(|hash| !found.contains(&hash.key(KEY_BITS)));
         }
         Ok(missed.len())
     }

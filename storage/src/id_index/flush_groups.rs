@@ -5,9 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::FlushId;
 use crate::shard::FlushIdSet;
 
-/// The length of a range in version 2: first flush id, last flush id and group, four bytes each.
-pub(super) const SHORT_RANGE_BYTES: usize = 12;
-
 /// Neighbouring flush ids of one group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FlushRange {
@@ -135,19 +132,6 @@ impl FlushGroups {
         let sound = ranges.iter().all(|range| range.first <= range.last && range.group < groups);
         let apart = ranges.windows(2).all(|pair| pair[0].last < pair[1].first);
         (sound && apart).then_some(FlushGroups { ranges, groups })
-    }
-
-    /// Reads the table of a run of version 2.
-    pub(super) fn parse_short(bytes: &[u8], groups: u32) -> Option<FlushGroups> {
-        let number =
-            |bytes: &[u8], at: usize| u32::from_le_bytes(std::array::from_fn(|n| bytes[at + n]));
-        let range = |bytes: &[u8; SHORT_RANGE_BYTES]| FlushRange {
-            first: number(bytes, 0).into(),
-            last: number(bytes, 4).into(),
-            group: number(bytes, 8),
-        };
-        let (ranges, _) = bytes.as_chunks();
-        FlushGroups::of_ranges(ranges.iter().map(range).collect(), groups)
     }
 }
 

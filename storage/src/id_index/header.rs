@@ -1,21 +1,18 @@
 //! Encodes the header of a run: what the run contains, and where.
 
-use super::block::{BLOCK_BYTES, EntryEncoding, KEY_BITS, SHORT_KEY_BITS};
-use super::flush_groups::SHORT_RANGE_BYTES;
+use super::block::{BLOCK_BYTES, EntryEncoding, KEY_BITS, KEY_BYTES};
 use super::group_pages;
 
 const MAGIC: &[u8; 4] = b"NDLI";
 /// The version of the run format.
 pub(crate) const VERSION: u8 = 3;
-/// The oldest version that is read.
-pub(super) const SHORT_VERSION: u8 = 2;
 pub(super) const HEADER_BYTES: usize = 80;
-const SHORT_HEADER_BYTES: usize = 56;
+/// The bits of a key in runs of version 2, and in those of version 3 that were merged from them.
+const SHORT_KEY_BITS: u8 = 36;
 
 /// The metadata of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
-    pub(super) version: u8,
     /// The run's number, also its name.
     pub(super) run: u64,
     /// How often its entries were merged at most.
@@ -56,8 +53,8 @@ impl Slice {
     }
 
     /// Its keys.
-    pub(super) fn keys(self, key_bits: u32) -> std::ops::Range<u64> {
-        let start = |number: u128| ((number << key_bits) / u128::from(self.count)) as u64;
+    pub(super) fn keys(self) -> std::ops::Range<u64> {
+        let start = |number: u128| ((number << KEY_BITS) / u128::from(self.count)) as u64;
         start(self.number.into())..start(u128::from(self.number) + 1)
     }
 }
@@ -73,29 +70,17 @@ pub(super) enum HeaderError {
 }
 
 impl Header {
-    /// Where the tables begin.
-    pub(super) fn tables_offset(&self) -> u64 {
-        (if self.version == SHORT_VERSION { SHORT_HEADER_BYTES } else { HEADER_BYTES }) as u64
-    }
-
     /// Length of the tables that are in memory. They end with the fences.
     pub(super) fn tables_bytes(&self) -> u64 {
         let fences = u64::from(self.blocks.div_ceil(self.fence_blocks));
-        let before_fences = match self.version {
-            SHORT_VERSION => u64::from(self.flush_ranges) * SHORT_RANGE_BYTES as u64,
-            _ => {
-                let numbers = 2 * u64::from(self.covered_ranges) + u64::from(self.sources);
-                8 * numbers + 4 * group_pages::count(self.flush_ranges)
-            }
-        };
-        before_fences + fences * self.coding.key_bytes() as u64
+        let numbers = 2 * u64::from(self.covered_ranges) + u64::from(self.sources);
+        8 * numbers + 4 * group_pages::count(self.flush_ranges) + fences * KEY_BYTES as u64
     }
 
     /// Where the pages of flush ids are. They follow the tables.
     pub(super) fn pages(&self) -> std::ops::Range<u64> {
-        let start = self.tables_offset() + self.tables_bytes();
-        let ranges = if self.version == SHORT_VERSION { 0 } else { self.flush_ranges };
-        start..start + group_pages::length(ranges)
+        let start = HEADER_BYTES as u64 + self.tables_bytes();
+        start..start + group_pages::length(self.flush_ranges)
     }
 
     /// The number of pieces that are objects of their own.
@@ -128,9 +113,9 @@ impl Header {
     }
 
     pub(super) fn to_bytes(self) -> Vec<u8> {
-        let EntryEncoding { key_bits, gap_bits, groups } = self.coding;
+        let EntryEncoding { gap_bits, groups } = self.coding;
         let mut bytes = MAGIC.to_vec();
-        bytes.extend([VERSION, self.generation, gap_bits as u8, key_bits as u8]);
+        bytes.extend([VERSION, self.generation, gap_bits as u8, KEY_BITS as u8]);
         bytes.extend(self.run.to_le_bytes());
         bytes.extend(self.entries.to_le_bytes());
         let numbers = [
@@ -157,65 +142,51 @@ impl Header {
     pub(super) fn parse(bytes: &[u8]) -> Result<Header, HeaderError> {
         // The version first, because another one may have a longer header, or its checksum
         // elsewhere.
-        let length = match bytes.strip_prefix(MAGIC).and_then(<[u8]>::first) {
+        match bytes.strip_prefix(MAGIC).and_then(<[u8]>::first) {
             None | Some(0) => return Err(HeaderError::Damaged),
-            Some(&older @ 1..SHORT_VERSION) => return Err(HeaderError::Older(older)),
-            Some(&SHORT_VERSION) => SHORT_HEADER_BYTES,
-            Some(&VERSION) => HEADER_BYTES,
+            Some(&older @ 1..VERSION) => return Err(HeaderError::Older(older)),
+            Some(&VERSION) => {}
             Some(&newer) => return Err(HeaderError::Newer(newer)),
-        };
-        let (fields, checksum) =
-            bytes.get(..length).and_then(<[u8]>::split_last_chunk).ok_or(HeaderError::Damaged)?;
+        }
+        let header = bytes.get(..HEADER_BYTES).and_then(<[u8]>::split_last_chunk);
+        let (fields, checksum) = header.ok_or(HeaderError::Damaged)?;
+        if crc32fast::hash(fields) != u32::from_le_bytes(*checksum) {
+            return Err(HeaderError::Damaged);
+        }
         let header = Header::of_fields(fields);
-        let is_sound = crc32fast::hash(fields) == u32::from_le_bytes(*checksum);
-        if is_sound && header.is_possible() { Ok(header) } else { Err(HeaderError::Damaged) }
+        match fields[7] {
+            SHORT_KEY_BITS => Err(HeaderError::Older(2)),
+            bits if u32::from(bits) == KEY_BITS && header.is_possible() => Ok(header),
+            _ => Err(HeaderError::Damaged),
+        }
     }
 
     fn of_fields(bytes: &[u8]) -> Header {
         let u16_at = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
         let u32_at = |at: usize| u32::from_le_bytes(std::array::from_fn(|n| bytes[at + n]));
         let u64_at = |at: usize| u64::from_le_bytes(std::array::from_fn(|n| bytes[at + n]));
-        let coding = EntryEncoding {
-            key_bits: SHORT_KEY_BITS,
-            gap_bits: u32::from(bytes[6]),
-            groups: u32_at(36),
-        };
-        let short = Header {
-            version: bytes[4],
+        Header {
             run: u64_at(8),
             generation: bytes[5],
-            coding,
+            coding: EntryEncoding { gap_bits: u32::from(bytes[6]), groups: u32_at(36) },
             entries: u64_at(16),
             blocks: u32_at(24),
             last_block_bytes: u32_at(28),
             piece_blocks: u32_at(32),
-            fence_blocks: 1,
-            flush_ranges: u32_at(40),
-            covered_ranges: 0,
-            sources: 0,
-            closed_on: 0,
-            slice: Slice::whole(u64_at(8)),
-            tables_crc32: u32_at(44),
-        };
-        if short.version == SHORT_VERSION {
-            return short;
-        }
-        Header {
-            coding: EntryEncoding { key_bits: u32::from(bytes[7]), ..coding },
             fence_blocks: u32_at(48),
+            flush_ranges: u32_at(40),
             covered_ranges: u32_at(52),
             sources: u32_at(56),
             closed_on: u32_at(60),
             slice: Slice { lead: u64_at(64), number: u16_at(72), count: u16_at(74) },
-            ..short
+            tables_crc32: u32_at(44),
         }
     }
 
     fn is_possible(&self) -> bool {
         self.piece_blocks > 0
             && self.fence_blocks > 0
-            && [SHORT_KEY_BITS, KEY_BITS].contains(&self.coding.key_bits)
-            && self.coding.gap_bits <= self.coding.key_bits
+            && self.coding.gap_bits <= KEY_BITS
             && self.last_block_bytes as usize <= BLOCK_BYTES
             && self.slice.number < self.slice.count
             && (self.slice.number == 0) == (self.slice.lead == self.run)
@@ -228,10 +199,9 @@ mod tests {
 
     fn header(blocks: u32) -> Header {
         Header {
-            version: VERSION,
             run: 12,
             generation: 3,
-            coding: EntryEncoding { key_bits: KEY_BITS, gap_bits: 17, groups: 900 },
+            coding: EntryEncoding { gap_bits: 17, groups: 900 },
             entries: 1 << 33,
             blocks,
             last_block_bytes: 99,
@@ -267,7 +237,17 @@ mod tests {
         };
         assert_eq!(of_version(9), Err(HeaderError::Newer(9)));
         assert_eq!(of_version(1), Err(HeaderError::Older(1)));
+        assert_eq!(of_version(2), Err(HeaderError::Older(2)));
         assert_eq!(of_version(0), Err(HeaderError::Damaged));
+    }
+
+    #[test]
+    fn a_run_that_was_merged_from_runs_of_version_2_counts_as_one_of_them() {
+        let mut bytes = header(9).to_bytes();
+        bytes[7] = SHORT_KEY_BITS;
+        let (fields, checksum) = bytes.split_last_chunk_mut().unwrap();
+        *checksum = crc32fast::hash(fields).to_le_bytes();
+        assert_eq!(Header::parse(&bytes), Err(HeaderError::Older(2)));
     }
 
     #[test]

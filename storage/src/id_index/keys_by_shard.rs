@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use super::block::KEY_BITS;
 use super::{FlushId, LookupResult};
 use crate::model::IdHash;
 use crate::shard::ShardMeta;
@@ -41,9 +42,9 @@ impl<'a> KeysByShard<'a> {
         for group in BTreeSet::from_iter(groups.flatten()) {
             let group = &self.hits.groups[*group];
             for key in &group.keys {
-                let first = self.keys.partition_point(|it| it.key(group.key_bits) < *key);
+                let first = self.keys.partition_point(|it| it.key(KEY_BITS) < *key);
                 let rest = self.keys[first..].iter().copied();
-                found.extend(rest.take_while(|it| it.key(group.key_bits) == *key));
+                found.extend(rest.take_while(|it| it.key(KEY_BITS) == *key));
             }
         }
         found.sort_unstable();

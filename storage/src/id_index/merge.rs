@@ -53,7 +53,7 @@ impl IdIndex {
         drop(tables);
         let live = parts.iter().zip(&regroups).map(|(run, regroup)| live_entries(run, regroup));
         let entries: u64 = live.sum::<Result<_, _>>()?;
-        let coding = EntryEncoding::of(parts[0].header().coding.key_bits, entries, joined.groups());
+        let coding = EntryEncoding::of(entries, joined.groups());
         let run = self.number(context.next_run)?;
         let mut new = NewRun::whole(run, coding, self.limits.piece_blocks, joined);
         new.generation = generation;
@@ -109,7 +109,7 @@ impl IdIndex {
         new: NewRun,
         context: &MergeContext<'_>,
     ) -> Result<Option<Run>, IdIndexError> {
-        let keys = new.slice.keys(new.coding.key_bits);
+        let keys = new.slice.keys();
         let mut writer = RunWriter::new(&self.folder, new);
         let is_whole = merge_entries(parts, regroups, keys, &mut writer, context.stop)?;
         is_whole.then(|| writer.finish()).transpose()

@@ -75,6 +75,16 @@ impl MeteredIdIndex {
         opened
     }
 
+    /// Whether the list of a cluster has runs of an older version.
+    pub(crate) fn has_outdated_runs(&self) -> bool {
+        !self.index.outdated.lock().is_empty()
+    }
+
+    /// See [`IdIndex::remove_outdated`].
+    pub(crate) fn remove_outdated(&self) -> Result<(), IdIndexError> {
+        self.index.remove_outdated()
+    }
+
     /// Writes a run with the keys of new shards, which the caller publishes with them.
     pub(crate) fn write(
         &self,

@@ -108,6 +108,8 @@ pub(crate) struct IdIndex {
     registry: Option<Arc<dyn RunRegistry>>,
     /// Runs of that list which could not be read yet.
     unopened: Mutex<Vec<RunSize>>,
+    /// Runs of that list which have an older version. They cover nothing.
+    outdated: Mutex<BTreeSet<u64>>,
 }
 
 impl From<FlushId> for crate::shard::FlushIdSet {
@@ -130,12 +132,11 @@ pub(crate) struct LookupResult {
 }
 
 /// A group that has some keys of a lookup.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct FoundGroup {
     flush_ids: Vec<FlushId>,
     /// The high bits of the hashes.
     keys: Vec<u64>,
-    key_bits: u32,
 }
 
 impl LookupResult {
@@ -281,6 +282,7 @@ impl IdIndex {
             leaving: Mutex::default(),
             registry: None,
             unopened: Mutex::default(),
+            outdated: Mutex::default(),
         };
         id_index.replace(&unneeded, None)?;
         drop(unneeded);
@@ -351,10 +353,7 @@ impl IdIndex {
 
     /// Whether lookups need more reads than intended until runs are merged.
     pub(crate) fn has_too_many_open_runs(&self) -> bool {
-        let is_open = |run: &&WholeRun| {
-            run.header().coding.key_bits == KEY_BITS
-                && !policy::is_closed(run, self.limits.closed_entries)
-        };
+        let is_open = |run: &&WholeRun| !policy::is_closed(run, self.limits.closed_entries);
         self.runs().whole.iter().filter(is_open).count() > RUNS_MAX
     }
 
@@ -402,7 +401,7 @@ impl IdIndex {
         let mut entries: Vec<Entry> = entries.collect();
         entries.sort_unstable();
         entries.dedup();
-        let coding = EntryEncoding::of(KEY_BITS, entries.len() as u64, table.groups());
+        let coding = EntryEncoding::of(entries.len() as u64, table.groups());
         let new = NewRun::whole(self.number(next_run)?, coding, self.limits.piece_blocks, table);
         let mut writer = RunWriter::new(&self.folder, new);
         entries.into_iter().try_for_each(|entry| writer.push(entry))?;

@@ -17,8 +17,6 @@
 //! A run with 2^30 entries is *closed*, and leaves this scheme. The closed runs of a day are merged
 //! once, in slices of that size. So no merge grows with the retention. A closed run is dropped when
 //! all its shards have expired. It is rewritten only if some of them outlive the next day's.
-//!
-//! Runs with shorter keys are merged only with each other, because a merge keeps the shorter key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -126,16 +124,10 @@ impl Policy<'_> {
     }
 
     fn merge_of_open(&self, open: &[&WholeRun]) -> Option<Task> {
-        let mut by_key_bits = BTreeMap::<u32, Vec<&WholeRun>>::new();
-        for run in open {
-            by_key_bits.entry(run.header().coding.key_bits).or_default().push(run);
-        }
-        by_key_bits.into_values().find_map(|runs| {
-            let stats: Vec<RunStats> = runs.iter().map(|run| self.stats(run)).collect();
-            let (parts, generation) = choose_by_stats(&stats)?;
-            let parts = parts.into_iter().map(|part| runs[part].clone()).collect();
-            Some(Task::Merge { parts, generation })
-        })
+        let stats: Vec<RunStats> = open.iter().map(|run| self.stats(run)).collect();
+        let (parts, generation) = choose_by_stats(&stats)?;
+        let parts = parts.into_iter().map(|part| open[part].clone()).collect();
+        Some(Task::Merge { parts, generation })
     }
 
     fn next_slice(&self, runs: &Runs) -> Option<Task> {
@@ -158,12 +150,11 @@ impl Policy<'_> {
     }
 
     fn merge_of_day(&self, closed: &[&WholeRun]) -> Option<Task> {
-        let mut by_day = BTreeMap::<(u32, u32), Vec<WholeRun>>::new();
+        let mut by_day = BTreeMap::<u32, Vec<WholeRun>>::new();
         for run in closed.iter().copied().filter(|run| run.slices.len() == 1) {
             let header = run.header();
             if (1..self.today).contains(&header.closed_on) {
-                let day = by_day.entry((header.closed_on, header.coding.key_bits)).or_default();
-                day.push(run.clone());
+                by_day.entry(header.closed_on).or_default().push(run.clone());
             }
         }
         let mut parts = by_day.into_values().find(|parts| parts.len() > 1)?;
@@ -183,7 +174,7 @@ impl Policy<'_> {
     }
 }
 
-/// Whether a run has left the scheme of seven. One of version 2 names no day.
+/// Whether a run has left the scheme of seven.
 pub(super) fn is_closed(run: &WholeRun, closed_entries: u64) -> bool {
     run.header().closed_on > 0 || run.entries() >= closed_entries
 }

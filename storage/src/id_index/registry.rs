@@ -66,6 +66,7 @@ impl IdIndex {
             leaving: Mutex::default(),
             registry: Some(registry),
             unopened: Mutex::default(),
+            outdated: Mutex::default(),
         }
     }
 
@@ -82,12 +83,11 @@ impl IdIndex {
         let known = self.runs();
         let mut new: Vec<RunSize> = added.to_vec();
         new.retain(|size| known.all.iter().all(|known| known.header.run != size.run));
-        let open = |size: &RunSize| Run::open(&self.folder, size.run, &size.files());
         let mut opened = Vec::new();
         let mut read = Ok(());
         for group in side_by_side::groups(&new, |_| 0).filter(|_| may_read) {
-            for run in side_by_side::each(group, open) {
-                read = read.and(run.map(|run| opened.push(run)));
+            for run in side_by_side::each(group, |size| self.open_listed(size)) {
+                read = read.and(run.map(|run| opened.extend(run)));
             }
             if read.is_err() {
                 break;
@@ -98,6 +98,8 @@ impl IdIndex {
         };
         let mut unopened = self.unopened.lock();
         unopened.retain(|size| stays(size.run) && !new.contains(size));
+        self.outdated.lock().retain(|run| stays(*run));
+        new.retain(|size| !self.outdated.lock().contains(&size.run));
         unopened.extend(new.iter().filter(|it| opened.iter().all(|run| run.header.run != it.run)));
         self.change_runs(stays, opened);
         read
@@ -107,16 +109,36 @@ impl IdIndex {
     pub(super) fn open_remaining(&self) -> Result<(), IdIndexError> {
         let (remaining, mut result) = (self.unopened.lock().clone(), Ok(()));
         for size in remaining {
-            result = result.and(Run::open(&self.folder, size.run, &size.files()).map(|run| {
+            result = result.and(self.open_listed(&size).map(|run| {
                 let mut unopened = self.unopened.lock();
                 // The list may have lost the run meanwhile.
                 if let Some(at) = unopened.iter().position(|known| *known == size) {
                     unopened.remove(at);
-                    self.change_runs(|_| true, vec![run]);
+                    self.change_runs(|_| true, Vec::from_iter(run));
                 }
             }));
         }
         result
+    }
+
+    /// Opens a run of the list; none if it is outdated.
+    fn open_listed(&self, size: &RunSize) -> Result<Option<Run>, IdIndexError> {
+        match Run::open(&self.folder, size.run, &size.files()) {
+            Err(IdIndexError::Older { .. }) => {
+                self.outdated.lock().insert(size.run);
+                Ok(None)
+            }
+            opened => opened.map(Some),
+        }
+    }
+
+    /// Takes the outdated runs off the list.
+    pub(super) fn remove_outdated(&self) -> Result<(), IdIndexError> {
+        let Some(registry) = &self.registry else { return Ok(()) };
+        // A run for which this fails stays harmless, and is noticed again at the next start.
+        let outdated = std::mem::take(&mut *self.outdated.lock());
+        let removed = outdated.into_iter().try_for_each(|run| registry.replace(&[run], None));
+        removed.map_err(IdIndexError::Registry)
     }
 
     fn change_runs(&self, stays: impl Fn(u64) -> bool, mut opened: Vec<Run>) {

@@ -73,7 +73,7 @@ impl Run {
             return Err(damaged(&folder.piece(run, piece), "is missing or truncated"));
         }
         let end = if header.closed_on == 0 { header.pages().end } else { header.pages().start };
-        let tables = Tables::parse(&header, &folder.read(&path, header.tables_offset()..end)?);
+        let tables = Tables::parse(&header, &folder.read(&path, HEADER_BYTES as u64..end)?);
         let tables = tables.ok_or_else(|| damaged(&path, DAMAGED_TABLES))?;
         Ok(Run { header, tables, folder: folder.clone() })
     }
@@ -90,7 +90,7 @@ impl Run {
 
     /// The keys that its entries may have.
     pub(super) fn keys(&self) -> Range<u64> {
-        self.header.slice.keys(self.header.coding.key_bits)
+        self.header.slice.keys()
     }
 
     /// Its whole table of flush ids.

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::block::Entry;
+use super::block::{Entry, sorted_keys};
 use super::header::Header;
 use super::run::Run;
 use super::{FlushId, FoundGroup, IdIndexError};
@@ -123,15 +123,6 @@ impl WholeRun {
         self.slices.iter().map(|slice| slice.header.entries).sum()
     }
 
-    /// The keys that it has for some hashes, sorted and each once.
-    pub(super) fn keys_of(&self, hashes: &[IdHash]) -> Vec<u64> {
-        let key_bits = self.header().coding.key_bits;
-        let mut keys: Vec<u64> = hashes.iter().map(|hash| hash.key(key_bits)).collect();
-        keys.sort_unstable();
-        keys.dedup();
-        keys
-    }
-
     /// Passes the entries with one of the sorted keys to `take`.
     pub(super) fn find_entries(
         &self,
@@ -152,11 +143,9 @@ impl WholeRun {
         hashes: &[IdHash],
         reads: &mut usize,
     ) -> Result<Vec<FoundGroup>, IdIndexError> {
-        let key_bits = self.header().coding.key_bits;
         let mut found = BTreeMap::<u32, FoundGroup>::new();
-        self.find_entries(&self.keys_of(hashes), reads, &mut |Entry { key, group }| {
-            let new = || FoundGroup { flush_ids: Vec::new(), keys: Vec::new(), key_bits };
-            found.entry(group).or_insert_with(new).keys.push(key);
+        self.find_entries(&sorted_keys(hashes), reads, &mut |Entry { key, group }| {
+            found.entry(group).or_default().keys.push(key);
         })?;
         for range in self.lead().members(&found.keys().copied().collect(), reads)? {
             let group = found.get_mut(&range.group).expect("its members were requested");

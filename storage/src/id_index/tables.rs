@@ -1,9 +1,9 @@
 //! Encodes what a process keeps of a run in memory.
 
-use super::block::key_of;
-use super::flush_groups::{FlushGroups, SHORT_RANGE_BYTES};
+use super::block::{KEY_BYTES, key_of, write_key};
+use super::flush_groups::FlushGroups;
 use super::group_pages;
-use super::header::{Header, SHORT_VERSION};
+use super::header::Header;
 use crate::shard::FlushIdSet;
 
 /// The tables of a run.
@@ -23,12 +23,12 @@ pub(super) struct Tables {
 
 impl Tables {
     /// Their bytes, without the pages.
-    pub(super) fn to_bytes(&self, header: &Header) -> Vec<u8> {
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
         let ends = self.covered.ranges().iter().flat_map(|range| [*range.start(), *range.end()]);
         let numbers = ends.chain(self.sources.iter().copied());
         let mut bytes: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
         bytes.extend(self.first_groups.iter().flat_map(|group| group.to_le_bytes()));
-        self.fences.iter().for_each(|key| header.coding.write_key(*key, &mut bytes));
+        self.fences.iter().for_each(|key| write_key(*key, &mut bytes));
         bytes
     }
 
@@ -39,25 +39,18 @@ impl Tables {
             return None;
         }
         let mut tables = Tables::default();
-        if header.version == SHORT_VERSION {
-            let table = rest.split_off(..header.flush_ranges as usize * SHORT_RANGE_BYTES)?;
-            let groups = FlushGroups::parse_short(table, header.coding.groups)?;
-            tables.covered = groups.covered();
-            tables.groups = Some(groups);
-        } else {
-            let ends = take_numbers(&mut rest, 2 * header.covered_ranges as usize, 8)?;
-            let ranges = ends.as_chunks::<2>().0.iter().map(|ends| ends[0]..=ends[1]);
-            tables.covered = FlushIdSet::of_ranges(ranges.filter(|it| !it.is_empty()).collect());
-            tables.sources = take_numbers(&mut rest, header.sources as usize, 8)?;
-            let count = group_pages::count(header.flush_ranges) as usize;
-            let first_groups = take_numbers(&mut rest, count, 4)?;
-            tables.first_groups = first_groups.into_iter().map(|group| group as u32).collect();
-            if header.closed_on == 0 {
-                let ranges = group_pages::decode(header.run, 0, pages)?;
-                tables.groups = Some(FlushGroups::of_ranges(ranges, header.coding.groups)?);
-            }
+        let ends = take_numbers(&mut rest, 2 * header.covered_ranges as usize, 8)?;
+        let ranges = ends.as_chunks::<2>().0.iter().map(|ends| ends[0]..=ends[1]);
+        tables.covered = FlushIdSet::of_ranges(ranges.filter(|it| !it.is_empty()).collect());
+        tables.sources = take_numbers(&mut rest, header.sources as usize, 8)?;
+        let count = group_pages::count(header.flush_ranges) as usize;
+        let first_groups = take_numbers(&mut rest, count, 4)?;
+        tables.first_groups = first_groups.into_iter().map(|group| group as u32).collect();
+        if header.closed_on == 0 {
+            let ranges = group_pages::decode(header.run, 0, pages)?;
+            tables.groups = Some(FlushGroups::of_ranges(ranges, header.coding.groups)?);
         }
-        tables.fences = rest.chunks_exact(header.coding.key_bytes()).map(key_of).collect();
+        tables.fences = rest.chunks_exact(KEY_BYTES).map(key_of).collect();
         (tables.fences.is_sorted() && tables.first_groups.is_sorted()).then_some(tables)
     }
 

@@ -124,7 +124,7 @@ fn an_entry_takes_as_many_bytes_as_the_formula_says() {
         let objects = Arc::new(Watched::new());
         let folder = RunStore { objects: objects.clone(), path: folder() };
         let table = FlushGroups::apart(&(0..flush_ids.into()).map(FlushId).collect());
-        let coding = EntryEncoding::of(KEY_BITS, entries.into(), flush_ids);
+        let coding = EntryEncoding::of(entries.into(), flush_ids);
         let mut writer = RunWriter::new(&folder, NewRun::whole(1, coding, PIECE_BLOCKS, table));
         // Sorted keys of a uniform hash have exponentially distributed gaps.
         let gap = (1_u64 << KEY_BITS) as f64 / f64::from(entries);

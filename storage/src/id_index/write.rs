@@ -6,7 +6,7 @@ use super::IdIndexError;
 use super::block::{BLOCK_BYTES, BlockAddress, BlockWriter, Entry, EntryEncoding};
 use super::flush_groups::FlushGroups;
 use super::group_pages;
-use super::header::{Header, Slice, VERSION};
+use super::header::{Header, Slice};
 use super::run::Run;
 use super::run_store::RunStore;
 use super::tables::Tables;
@@ -65,7 +65,6 @@ impl NewRun {
 impl RunWriter {
     pub(super) fn new(folder: &RunStore, new: NewRun) -> RunWriter {
         let header = Header {
-            version: VERSION,
             run: new.run,
             generation: new.generation,
             coding: new.coding,
@@ -136,7 +135,7 @@ impl RunWriter {
             fences: std::mem::take(&mut self.fences),
             groups: (self.header.closed_on == 0).then_some(groups),
         };
-        let encoded = tables.to_bytes(&self.header);
+        let encoded = tables.to_bytes();
         self.header.covered_ranges = tables.covered.ranges().len() as u32;
         self.header.tables_crc32 = crc32fast::hash(&encoded);
         let object = [&self.header.to_bytes()[..], &encoded, &pages, &self.piece].concat();

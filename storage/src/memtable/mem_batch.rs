@@ -115,7 +115,7 @@ impl MemBatch {
     ) -> Result<Option<MemBatch>, String> {
         let ids = ids as usize;
         let decoded = catch_unwind(AssertUnwindSafe(|| match request.format.is_decoded() {
-            true => request.decoded_body(),
+            true => request.decoded_body(decoder.message_parser()),
             false => decoder.decode_numbered(&request, ids),
         }));
         let decoded = decoded.unwrap_or_else(|_| Err("the decoder failed".to_owned()))?;

@@ -3,7 +3,6 @@
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use lru::LruCache;
 use object_store::ObjectStore;
@@ -14,6 +13,7 @@ use super::derived_cache::{DerivedCache, remove_file};
 use super::partial_cache::PartialCache;
 use super::templates::RowTemplates;
 use crate::model::field_stats::FieldCounts;
+use crate::model::message::MessageParser;
 use crate::settings::StoreSettings;
 use crate::shard::{
     CacheKey, Directory, PackedFields, ReadCache, ShardError, ShardMeta, ShardReader, ShardSummary,
@@ -31,7 +31,7 @@ pub(crate) struct ShardCache {
     directories: DerivedCache<Directory>,
     /// The maximum size in bytes of the records in one page of a response.
     pub(crate) page_bytes_max: usize,
-    saw_lacking_terms: AtomicBool,
+    parser: Option<MessageParser>,
 }
 
 impl ShardCache {
@@ -40,6 +40,7 @@ impl ShardCache {
         objects: Arc<dyn ObjectStore>,
         settings: &StoreSettings,
         partial_hits: Counter,
+        parser: Option<MessageParser>,
     ) -> ShardCache {
         let open_max = NonZeroUsize::new(settings.open_shards_max);
         let open_max = open_max.expect("settings are checked: at least one");
@@ -62,13 +63,8 @@ impl ShardCache {
                 Directory::memory_bytes,
             ),
             page_bytes_max: settings.page_bytes_max,
-            saw_lacking_terms: AtomicBool::new(false),
+            parser,
         }
-    }
-
-    /// Whether it has opened a shard whose index lacks terms.
-    pub(crate) fn saw_lacking_terms(&self) -> bool {
-        self.saw_lacking_terms.load(Ordering::Relaxed)
     }
 
     /// Closes a shard.
@@ -137,12 +133,8 @@ impl ShardCache {
             return Ok(reader.clone());
         }
         // Opened outside the lock: two threads may open the same shard at once, which costs little.
-        let reader = Arc::new(ShardReader::open_with(
-            self.objects.clone(),
-            meta.clone(),
-            self.read.clone(),
-        )?);
-        self.saw_lacking_terms.fetch_or(reader.lacks_terms(), Ordering::Relaxed);
+        let reader = ShardReader::open_with(self.objects.clone(), meta.clone(), self.read.clone())?;
+        let reader = Arc::new(reader.with_parser(self.parser));
         self.open.lock().put(meta.cache_key(), reader.clone());
         Ok(reader)
     }

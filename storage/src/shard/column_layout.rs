@@ -276,7 +276,7 @@ fn gather_column(
     batches: &[RecordBatch],
     order: &[(usize, usize)],
 ) -> Result<ArrayRef, ArrowError> {
-    // A shard of an older format may lack a column.
+    // An absent column is null, as everywhere.
     let source = |batch: &RecordBatch| {
         batch
             .column_by_name(field.name())

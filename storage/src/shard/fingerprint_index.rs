@@ -34,8 +34,6 @@ use crate::model::IdHash;
 const EVERYWHERE_SHARE: usize = 4;
 const EVERYWHERE_PAGES_MIN: u32 = 8;
 const FINGERPRINT_BITS: u32 = 8;
-/// The fingerprint bits of the first format, which did not store their number.
-const FIRST_FINGERPRINT_BITS: u32 = 12;
 /// The maximum average number of entries in a bucket.
 const BUCKET_ENTRIES: usize = 32;
 /// More bytes than reading one entry can touch.
@@ -46,14 +44,9 @@ const PADDING: [u8; 8] = [0; 8];
 pub(super) struct FingerprintIndexLayout {
     pub(super) entries: u32,
     bucket_bits: u32,
-    #[serde(default = "first_fingerprint_bits")]
     fingerprint_bits: u32,
     page_bits: u32,
     page_rows: u32,
-}
-
-fn first_fingerprint_bits() -> u32 {
-    FIRST_FINGERPRINT_BITS
 }
 
 /// The key of an entry: the hash of an id, or of a field's value.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::packing::{packed, unpacked};
+use crate::legacy::RetiredFlags;
 use crate::model::{
     ColumnValue, DictionaryView, ORIGINAL_KEY, RecordField, RecordsView, Value, ValueKind, Within,
     for_each_member, has_members,
@@ -22,33 +23,13 @@ const RESOURCES_MAX: usize = 1_000;
 pub(super) struct IndexCoverage {
     /// Attribute keys whose values are not in the index. These are keys with a double in some row,
     /// because doubles are searched by range, and the key of original lines, whose words are
-    /// indexed instead. Shards without that key were written before these words were indexed.
+    /// indexed instead.
     pub(super) doubles: BTreeSet<String>,
-    /// Whether the index has values within other parts of a record, and members of lists and
-    /// objects, under their keys and paths, and whether the footer counts the fields of those
-    /// parts.
-    #[serde(default)]
-    pub(super) within: bool,
-    /// Whether the index has all terms of texts that are not plain. Otherwise it has only their
-    /// runs.
-    #[serde(default)]
-    pub(super) all_terms: bool,
-    /// Whether the index has the words with variants of letters also with the usual letters.
-    #[serde(default)]
-    pub(super) usual_letters: bool,
-    /// Whether the index knows the pages with numbers that are longer than an id.
-    #[serde(default)]
-    pub(super) long_numbers: bool,
-    /// Whether the index knows the pages in which a row has a frequent word only beside its body.
-    #[serde(default)]
-    pub(super) beside_bodies: bool,
+    #[serde(flatten, skip_deserializing)]
+    pub(super) retired: RetiredFlags,
     /// Whether the index knows the pages of each key.
-    #[serde(default)]
     pub(super) keys: bool,
-    /// Whether the index has the path of a request also without its query.
-    #[serde(default)]
-    pub(super) paths: bool,
-    /// Whether the index has the id words of all values.
+    /// Whether the index has the id words of all values. 0.3.0 did not write them.
     #[serde(default)]
     pub(super) id_words: bool,
     /// What follows the digits of its numbers, such as `ms`; none if there are too many to list.
@@ -93,13 +74,8 @@ impl IndexCoverageBuilder {
         let doubles = self.doubles.into_iter().chain([ORIGINAL_KEY.to_owned()]).collect();
         IndexCoverage {
             doubles,
-            within: true,
-            all_terms: true,
-            usual_letters: true,
-            long_numbers: true,
-            beside_bodies: true,
+            retired: RetiredFlags,
             keys: false,
-            paths: true,
             id_words: true,
             number_endings: None,
             resources: all.then(|| self.resources.into_iter().collect()),
@@ -174,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn resources_are_packed_and_plain_ones_are_read() {
+    fn resources_are_packed() {
         let resources: Vec<String> = (0..90)
             .map(|pod| format!(r#"{{"service.name":"shop","k8s.pod.name":"shop-{pod}"}}"#))
             .collect();
@@ -187,15 +163,20 @@ mod tests {
         let json = serde_json::to_string(&cover).unwrap();
         assert!(json.len() < resources.concat().len() / 4, "{} bytes", json.len());
         assert_eq!(serde_json::from_str::<IndexCoverage>(&json).unwrap(), cover);
-        let plain = serde_json::json!({"doubles": ["took_ms"], "resources": resources}).to_string();
-        assert_eq!(serde_json::from_str::<IndexCoverage>(&plain).unwrap(), cover);
         let none = IndexCoverage { resources: None, ..cover };
         assert_eq!(
             serde_json::from_str::<IndexCoverage>(&serde_json::to_string(&none).unwrap()).unwrap(),
             none
         );
-        assert!(
-            serde_json::from_str::<IndexCoverage>(r#"{"doubles":[],"resources":"AAAA"}"#).is_err()
-        );
+        let damaged = r#"{"doubles":[],"keys":false,"resources":"AAAA"}"#;
+        assert!(serde_json::from_str::<IndexCoverage>(damaged).is_err());
+    }
+
+    #[test]
+    fn the_footer_has_the_flags_that_the_last_release_reads() {
+        let written = serde_json::to_value(IndexCoverageBuilder::default().finish()).unwrap();
+        for flag in "within all_terms usual_letters long_numbers beside_bodies paths".split(' ') {
+            assert_eq!(written[flag], true, "{flag}");
+        }
     }
 }

@@ -14,8 +14,9 @@ use super::meta::ShardMeta;
 use super::parquet_metadata::footer_entry;
 use super::read::ShardReader;
 use super::write::{IndexDescription, ShardDescription, read_meta};
-use super::{BLOCKS_KEY, FIRST_INDEXED_FORMAT, INDEX_KEY, SHARD_KEY, ShardError, footer};
+use super::{BLOCKS_KEY, INDEX_KEY, SHARD_KEY, ShardError, footer};
 use crate::disk::{Disk, LocalDisk};
+use crate::legacy::is_legacy;
 
 /// The content of a shard's file.
 #[derive(Clone, Debug, Default, serde::Serialize)]
@@ -198,10 +199,8 @@ fn report_segment(path: &Path, bytes: Bytes) -> Result<ShardReport, ShardError> 
         bytes.split_at(usize::try_from(blocks.bytes).unwrap_or(usize::MAX).min(bytes.len()));
     footer::verify(tail, description.tail_sum)?;
     let tail_crc32 = crc32fast::hash(tail);
-    let index = match description.format >= FIRST_INDEXED_FORMAT {
-        true => Some(footer_entry::<IndexDescription>(&parquet, INDEX_KEY)?),
-        false => None,
-    };
+    let index = (!is_legacy(description.format)).then(|| footer_entry(&parquet, INDEX_KEY));
+    let index: Option<IndexDescription> = index.transpose()?;
     let reader = open(&description, &blocks, tail_crc32, bytes.clone())?;
     let (words, words_frequent) = reader.words()?;
     let parts = index.iter().flat_map(|index| &index.files);

@@ -65,12 +65,6 @@ pub(crate) use write::{build, build_with};
 
 /// The version of the shard format.
 pub(crate) const FORMAT: u32 = 7;
-/// The first version whose shards gain nothing from a rewrite.
-pub(crate) const FIRST_KEPT_FORMAT: u32 = 5;
-/// The first version in which a key has the same column type in all shards.
-pub(crate) const FIRST_TYPED_FORMAT: u32 = 4;
-/// The first version whose index can be read; the columns of every version can.
-const FIRST_INDEXED_FORMAT: u32 = 2;
 
 /// The key of the metadata entry that describes the shard.
 const SHARD_KEY: &str = "needle.shard";

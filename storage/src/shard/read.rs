@@ -14,9 +14,10 @@ use object_store::memory::InMemory;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::file::metadata::PageIndexPolicy;
+use serde::de::DeserializeOwned;
 
 use super::file::{IndexDirectory, ShardFile};
-use super::index::{BodyWords, Candidates, ShardIndex, Words};
+use super::index::{BodyWords, Candidates, ShardIndex};
 use super::line_templates::LineDescription;
 use super::map_read::MapColumns;
 use super::meta::ShardMeta;
@@ -29,17 +30,15 @@ use super::row_ranges::RowRanges;
 use super::summary::ShardSummary;
 use super::write::{IndexDescription, ShardDescription, is_empty_column};
 use super::{
-    BLOCKS_KEY, FIELDS_KEY, FIRST_INDEXED_FORMAT, FORMAT, INDEX_KEY, PACKED_FIELDS_KEY,
-    PackedFields, SHARD_KEY, ShardError, column_layout, dictionary_filter, stored_form,
-    time_columns,
+    BLOCKS_KEY, FIELDS_KEY, FORMAT, INDEX_KEY, PACKED_FIELDS_KEY, PackedFields, SHARD_KEY,
+    ShardError, column_layout, dictionary_filter, stored_form, time_columns,
 };
-use crate::model::field_stats::{FieldCounts, PART_COLUMNS};
+use crate::legacy::{self, PlaceKind};
+use crate::model::field_stats::FieldCounts;
 use crate::model::id_terms::IdMatcher;
-use crate::model::{
-    IdHash, IdTerm, ORIGINAL_KEY, Record, RecordsView, attribute_column, attribute_key,
-    is_plain_text,
-};
-use crate::predicate::{Predicate, RequiredColumns, TextTest, for_each_text};
+use crate::model::message::MessageParser;
+use crate::model::{IdHash, IdTerm, Record, RecordsView, Signal, attribute_key};
+use crate::predicate::{Predicate, RequiredColumns, TextTest};
 pub(crate) use pieces::RowPiece;
 pub(crate) use projection::Projection;
 use projection::WantedFields;
@@ -60,10 +59,6 @@ const KEPT_RECORD_BYTES_MAX: usize = 256 << 10;
 /// Pages with more rows than this are not cached, because they would evict pages that are read
 /// repeatedly.
 const KEPT_ROWS_MAX: u64 = 32_768;
-
-/// If at most one in this many rows is a candidate without the words of a search, they are read
-/// instead of all texts of a shard whose index lacks terms.
-const UNSEARCHED_OF: u64 = 8;
 
 /// An open shard that is not compound, or an open segment.
 pub(crate) struct ShardReader {
@@ -90,11 +85,9 @@ pub(crate) struct ShardReader {
     lines: LineDescription,
     app_lines: LineDescription,
     /// The field counts in the footer, loaded at the first use.
-    noted_fields: OnceLock<Option<FieldCounts>>,
-    /// The same with the fields of scopes, events and links, which older footers do not count.
     fields: OnceLock<Option<FieldCounts>>,
-    /// Whether all its texts are plain, once they were read for that.
-    is_plain: OnceLock<bool>,
+    /// Finds the messages that have no stored place. Without it, they stay without one.
+    parser: Option<MessageParser>,
 }
 
 /// The index of a shard.
@@ -102,8 +95,8 @@ enum Index {
     Open(Box<ShardIndex>),
     /// It is damaged: columns are scanned.
     Damaged(String),
-    /// Its format is no longer supported: columns are scanned until a merge rewrites the shard.
-    Older,
+    /// It is that of a [`legacy`] shard: columns are scanned until the shard is rewritten.
+    Legacy,
 }
 
 /// Receives some rows and their numbers; returns false to end the read.
@@ -145,15 +138,12 @@ impl ShardReader {
             return Err(ShardError::Newer(description.format));
         }
         let parquet = with_dictionaries(parquet)?;
-        let has_originals = description.lines.is_some()
-            || parquet.schema().column_with_name(&attribute_column(ORIGINAL_KEY)).is_some()
-            || description.general_keys.as_ref().is_none_or(|keys| keys.contains(ORIGINAL_KEY));
-        let index = if description.format < FIRST_INDEXED_FORMAT {
-            Index::Older
+        let index = if legacy::is_legacy(description.format) {
+            Index::Legacy
         } else {
-            open_index(&meta, &file, &parquet, has_originals, description.shared_rows.is_some())
+            open_index(&meta, &file, &parquet, description.shared_rows.is_some())
         };
-        let step = time_columns::step_nanos(meta.signal, parquet.schema());
+        let step = time_columns::step_nanos(description.format);
         let pages = pages(meta.signal, step, parquet.metadata());
         let cuts = page_reader::cuts(parquet.metadata());
         let ShardDescription {
@@ -183,55 +173,43 @@ impl ShardReader {
             general_keys,
             lines: lines.unwrap_or_default(),
             app_lines: app_lines.unwrap_or_default(),
-            noted_fields: OnceLock::new(),
             fields: OnceLock::new(),
-            is_plain: OnceLock::new(),
+            parser: None,
         })
+    }
+
+    /// The same shard for a caller that needs the messages of logs.
+    pub(crate) fn with_parser(self, parser: Option<MessageParser>) -> ShardReader {
+        ShardReader { parser, ..self }
     }
 
     /// Why the index is not used, if it is damaged.
     pub(crate) fn index_failure(&self) -> Option<&str> {
         match &self.index {
             Index::Damaged(reason) => Some(reason),
-            Index::Open(_) | Index::Older => None,
+            Index::Open(_) | Index::Legacy => None,
         }
     }
 
-    /// How many rows have each field, if the footer has the counts. An older footer does not count
-    /// those of scopes, events and links.
-    pub(crate) fn noted_fields(&self) -> Option<&FieldCounts> {
-        self.noted_fields.get_or_init(|| footer_entry(&self.parquet, FIELDS_KEY).ok()).as_ref()
-    }
-
-    /// How many rows have each field, if the footer has the counts. If it does not count the fields
-    /// of scopes, events and links, these columns are read once.
+    /// How many rows have each field, if the footer has the counts.
     pub(crate) fn fields(&self) -> Option<&FieldCounts> {
-        let noted = self.noted_fields()?;
-        if matches!(&self.index, Index::Open(index) if index.covers_within()) {
-            return Some(noted);
-        }
-        let with_parts = || {
-            let mut fields = noted.clone();
-            let columns = RequiredColumns::default().with(&PART_COLUMNS);
-            let read =
-                self.read_once(&self.all(), Projection::Columns(&columns), &mut |view, numbers| {
-                    fields.add_parts(view, &(0..numbers.len() as u32).collect::<Vec<_>>());
-                    Ok(true)
-                });
-            read.map(|()| fields).ok()
-        };
-        self.fields.get_or_init(with_parts).as_ref()
+        self.fields.get_or_init(|| self.field_counts(FIELDS_KEY)).as_ref()
     }
 
     /// The counts of a footer with many keys.
     pub(crate) fn packed_fields(&self) -> Option<PackedFields> {
-        footer_entry(&self.parquet, PACKED_FIELDS_KEY).ok()
+        self.field_counts(PACKED_FIELDS_KEY)
+    }
+
+    fn field_counts<T: DeserializeOwned>(&self, key: &str) -> Option<T> {
+        footer_entry(&self.parquet, key)
+            .ok()
+            .filter(|_| legacy::counts_all_fields(self.meta.format))
     }
 
     /// Simplifies a condition with the fields of the shard: tests on absent fields are removed.
     pub(crate) fn known(&self, condition: &Predicate) -> Predicate {
-        let fields = if condition.looks_within() { self.fields() } else { self.noted_fields() };
-        fields.map_or_else(|| condition.clone(), |fields| condition.simplify_for(fields))
+        self.fields().map_or_else(|| condition.clone(), |fields| condition.simplify_for(fields))
     }
 
     /// The pages, with their time ranges.
@@ -242,57 +220,8 @@ impl ShardReader {
     /// Rows that may match a predicate. A damaged index does not narrow them.
     pub(crate) fn narrow(&self, predicate: &Predicate) -> Candidates {
         let Index::Open(index) = &self.index else { return Candidates::All };
-        let predicate = self.known(predicate);
-        let narrow = |words| {
-            index.narrow(&predicate, words).unwrap_or_else(|error| {
-                self.warn_of_index(&error);
-                Candidates::All
-            })
-        };
-        if index.has_all_terms() || self.is_plain.get() == Some(&true) {
-            return narrow(Words::Used);
-        }
-        // An index with only runs misses words in texts that are not plain. It does not show
-        // whether there are any: a run such as `30秒` has only a fingerprint, and a long run is
-        // truncated. So the texts are read once, if the words would save much.
-        let without_words = narrow(Words::Ignored);
-        let few = self.meta.rows / UNSEARCHED_OF;
-        let is_few = matches!(&without_words, Candidates::Rows(rows) if rows.len() <= few);
-        if is_few || self.is_plain.get() == Some(&false) {
-            return without_words;
-        }
-        let with_words = narrow(Words::Used);
-        if with_words != without_words && self.has_only_plain_texts() {
-            with_words
-        } else {
-            without_words
-        }
-    }
-
-    /// Whether its index has only the runs of texts, so that a rewrite makes searches faster.
-    pub(crate) fn lacks_terms(&self) -> bool {
-        matches!(&self.index, Index::Open(index) if !index.has_all_terms())
-    }
-
-    /// Whether its index has the words with variants of letters only as they are written.
-    pub(super) fn lacks_usual_letters(&self) -> bool {
-        matches!(&self.index, Index::Open(index) if !index.has_usual_letters())
-    }
-
-    /// False also if the texts cannot be read; the scan then reports why.
-    fn has_only_plain_texts(&self) -> bool {
-        *self.is_plain.get_or_init(|| {
-            let columns = RequiredColumns::of(&Predicate::Text(TextTest::Word(String::new())));
-            let mut is_plain = true;
-            let read =
-                self.read_once(&self.all(), Projection::Columns(&columns), &mut |view, _| {
-                    for row in 0..view.len() {
-                        for_each_text(view, row, |text| is_plain = is_plain && is_plain_text(text));
-                    }
-                    Ok(is_plain)
-                });
-            read.is_ok() && is_plain
-        })
+        let rows = index.narrow(&self.known(predicate));
+        rows.inspect_err(|error| self.warn_of_index(error)).unwrap_or(Candidates::All)
     }
 
     /// Rows that may match all conditions, judging by their numbers; none if that rules out no row.
@@ -304,13 +233,7 @@ impl ShardReader {
     /// Its summary, if it has one.
     pub(crate) fn summary(&self) -> Result<Option<ShardSummary>, ShardError> {
         let Index::Open(index) = &self.index else { return Ok(None) };
-        let Some(bytes) = index.summary_file()? else { return Ok(None) };
-        let mut summary = ShardSummary::parse(&self.meta, &bytes)?;
-        if !index.has_all_terms() {
-            // Its counts lack the rows in which a word is a part of a run.
-            summary.words.clear();
-        }
-        Ok(Some(summary))
+        index.summary_file()?.map(|bytes| ShardSummary::parse(&self.meta, &bytes)).transpose()
     }
 
     /// Whether some services have their rows together.
@@ -372,7 +295,7 @@ impl ShardReader {
     ) -> Result<Candidates, ShardError> {
         match &self.index {
             Index::Open(index) => index.rows_with(keys),
-            Index::Damaged(_) | Index::Older => Ok(Candidates::All),
+            Index::Damaged(_) | Index::Legacy => Ok(Candidates::All),
         }
     }
 
@@ -380,7 +303,7 @@ impl ShardReader {
     pub(super) fn words(&self) -> Result<(u64, u64), ShardError> {
         match &self.index {
             Index::Open(index) => index.words(),
-            Index::Damaged(_) | Index::Older => Ok((0, 0)),
+            Index::Damaged(_) | Index::Legacy => Ok((0, 0)),
         }
     }
 
@@ -413,11 +336,20 @@ impl ShardReader {
         encoded.chain([self.lines.bytes]).fold(self.app_lines.bytes, u64::saturating_add)
     }
 
-    /// All rows with all columns, in row order.
+    /// All rows with all columns, in row order, as a new shard stores them.
     pub(crate) fn batches(&self) -> Result<Vec<RecordBatch>, ShardError> {
         let fields = (0..self.parquet.schema().fields().len()).collect();
         let batches = RowRead::new(self, &self.all(), WantedFields::of(fields), false).stored()?;
+        let batches = batches.map(|batch| self.with_places(batch?, PlaceKind::Ordinary));
         batches.map(|batch| Ok(stored_form::join(self.meta.signal, batch?)?)).collect()
+    }
+
+    /// Completes the places of messages in a batch that was read with them.
+    fn with_places(&self, batch: RecordBatch, kind: PlaceKind) -> Result<RecordBatch, ShardError> {
+        let (Signal::Logs, Some(parser)) = (self.meta.signal, self.parser) else {
+            return Ok(batch);
+        };
+        Ok(legacy::with_message_places(batch, parser, kind)?)
     }
 
     /// Its separate columns.
@@ -609,7 +541,6 @@ fn open_index(
     meta: &ShardMeta,
     file: &ShardFile,
     parquet: &ArrowReaderMetadata,
-    has_originals: bool,
     has_sections: bool,
 ) -> Index {
     let rows = u32::try_from(meta.rows).unwrap_or(u32::MAX);
@@ -621,7 +552,6 @@ fn open_index(
             index.pages,
             index.cover,
             index.outliers,
-            has_originals,
         )
     });
     opened.map_or_else(

@@ -40,9 +40,9 @@ pub(crate) struct ShardSummary {
     groups: RecordBatch,
     /// The number of rows in each group.
     pub(crate) rows: Vec<u32>,
-    /// How many of them are at the first nanosecond of the slot, if the file says so. The windows
-    /// of Loki and Tempo include their end, so they end with that nanosecond.
-    pub(crate) rows_at_start: Option<Vec<u32>>,
+    /// How many of them are at the first nanosecond of the slot. The windows of Loki and Tempo
+    /// include their end, so they end with that nanosecond.
+    pub(crate) rows_at_start: Vec<u32>,
     pub(crate) slots: Vec<Slot>,
     /// The number of rows with each frequent word.
     pub(crate) words: BTreeMap<String, u32>,
@@ -68,7 +68,7 @@ struct StoredSummary {
     severity_text: Vec<Option<i32>>,
     status_code: Vec<i32>,
     rows: Vec<u32>,
-    rows_at_start: Option<Vec<u32>>,
+    rows_at_start: Vec<u32>,
     words: BTreeMap<String, u32>,
 }
 
@@ -90,7 +90,7 @@ impl ShardSummary {
         }
         let groups = RecordBatch::try_from_iter(columns)?;
         let rows: u64 = stored.rows.iter().copied().map(u64::from).sum();
-        let at_start = stored.rows_at_start.as_ref().unwrap_or(&stored.rows);
+        let at_start = &stored.rows_at_start;
         if rows != meta.rows
             || [stored.rows.len(), at_start.len(), stored.second.len()] != [groups.num_rows(); 3]
             || at_start.iter().zip(&stored.rows).any(|(part, all)| part > all)
@@ -125,7 +125,7 @@ impl ShardSummary {
         const WORD_BYTES: usize = 80;
         self.groups.get_array_memory_size()
             + size_of_val(&*self.rows)
-            + self.rows_at_start.as_deref().map_or(0, size_of_val)
+            + size_of_val(&*self.rows_at_start)
             + size_of_val(&*self.slots)
             + self.words.len() * WORD_BYTES
     }
@@ -196,7 +196,7 @@ impl SummaryBuilder {
             severity_text: groups.keys().map(|key| key.severity_text).collect(),
             status_code: groups.keys().map(|key| key.status_code).collect(),
             rows: groups.values().map(|rows| rows.all).collect(),
-            rows_at_start: Some(groups.values().map(|rows| rows.at_start).collect()),
+            rows_at_start: groups.values().map(|rows| rows.at_start).collect(),
             words,
         };
         let json = serde_json::to_vec(&stored).expect("the summary has string keys only");

@@ -176,25 +176,8 @@ fn a_footer_that_hides_a_column_is_a_fault() {
     assert!(hides(&hiding));
 }
 
-/// Converts a shard to the form before the index had values within other parts of a record: its
-/// footer lacks the flag and the counts.
-fn without_parts(meta: &mut ShardMeta, bytes: &mut [u8]) {
-    let tail = &mut bytes[meta.footer.offset as usize..];
-    for (entry, unknown) in [
-        (r#""within":true"#, r#""withim":true"#),
-        (r#""scope":{"#, r#""scopf":{"#),
-        (r#""events":{"#, r#""eventz":{"#),
-        (r#""links":{"#, r#""linkz":{"#),
-    ] {
-        let at = memchr::memmem::find(tail, entry.as_bytes()).unwrap();
-        tail[at..at + entry.len()].copy_from_slice(unknown.as_bytes());
-    }
-    footer::put(tail).unwrap();
-    meta.footer.crc32 = crc32fast::hash(tail);
-}
-
 #[test]
-fn in_older_shards_fields_of_events_scopes_and_links_are_found_as_well() {
+fn fields_of_events_scopes_and_links_are_found_by_the_index() {
     let mut spans = SpansBuilder::with_capacity(0);
     spans.set_scope(Some(r#"{"name":"io.http","attributes":{"team":"blue"}}"#));
     let links = r#"[{"span_id":"00f067aa0ba902b8","attributes":{"queue":"jobs"}}]"#;
@@ -211,18 +194,8 @@ fn in_older_shards_fields_of_events_scopes_and_links_are_found_as_well() {
             ..SpanRow::default()
         });
     }
-    let (mut meta, mut bytes) = stored(Signal::Spans, spans.finish());
-    let open = |meta: &ShardMeta, bytes: &[u8]| {
-        let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-        block_on(objects.put(&Path::from(meta.path.as_str()), bytes.to_vec().into())).unwrap();
-        ShardReader::open(objects, meta.clone()).unwrap()
-    };
-    let newer = open(&meta, &bytes);
-    without_parts(&mut meta, &mut bytes);
-    let older = open(&meta, &bytes);
-    assert_eq!(older.noted_fields().unwrap().events.len(), 0);
-    assert_eq!(older.fields(), newer.fields());
-    let rows = |reader: &ShardReader, key: &str, value: &str| {
+    let reader = opened(Signal::Spans, spans.finish());
+    let rows = |key: &str, value: &str| {
         let test = FieldTest::Compare(Comparison::Equal, Literal::of(value));
         let predicate = Predicate::Field { field: Field::Anywhere(vec![key.to_owned()]), test };
         let candidates = reader.among_all(reader.narrow(&predicate));
@@ -237,12 +210,10 @@ fn in_older_shards_fields_of_events_scopes_and_links_are_found_as_well() {
             .unwrap();
         (candidates.len(), found)
     };
-    for reader in [&older, &newer] {
-        let (read, found) = rows(reader, "exception.type", "java.io.IOException");
-        assert_eq!(found, [5_000]);
-        assert!(read <= 2_048, "{read} rows are read for one");
-        assert_eq!(rows(reader, "queue", "jobs").1, [10]);
-        assert_eq!(rows(reader, "team", "blue").1.len(), 6_000);
-        assert_eq!(rows(reader, "missing", "x").0, 0, "what no record has is not looked for");
-    }
+    let (read, found) = rows("exception.type", "java.io.IOException");
+    assert_eq!(found, [5_000]);
+    assert!(read <= 2_048, "{read} rows are read for one");
+    assert_eq!(rows("queue", "jobs").1, [10]);
+    assert_eq!(rows("team", "blue").1.len(), 6_000);
+    assert_eq!(rows("missing", "x").0, 0, "what no record has is not looked for");
 }

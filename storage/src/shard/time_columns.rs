@@ -1,16 +1,16 @@
 //! Stores the times of a shard as microseconds and a remainder, and joins the two when they are
 //! read. Spark refuses a file with a timestamp of nanoseconds
-//! (<https://issues.apache.org/jira/browse/SPARK-40819>). Format 3 and older have one.
+//! (<https://issues.apache.org/jira/browse/SPARK-40819>).
 
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray as _, RecordBatch, TimestampNanosecondArray};
 use arrow::datatypes::{
-    DataType, Field, Schema, TimeUnit, TimestampMicrosecondType, TimestampNanosecondType,
-    UInt32Type,
+    Field, Schema, TimestampMicrosecondType, TimestampNanosecondType, UInt32Type,
 };
 use arrow::error::ArrowError;
 
+use crate::legacy;
 use crate::model::{Signal, column};
 
 const NANOS_PER_MICRO: i64 = 1_000;
@@ -52,11 +52,8 @@ pub(super) fn join(signal: Signal, batch: RecordBatch) -> Result<RecordBatch, Ar
 }
 
 /// How many nanoseconds one step of the stored column of times has.
-pub(super) fn step_nanos(signal: Signal, schema: &Schema) -> i64 {
-    match schema.field_with_name(signal.time_column()).map(Field::data_type) {
-        Ok(DataType::Timestamp(TimeUnit::Microsecond, _)) => NANOS_PER_MICRO,
-        _ => 1,
-    }
+pub(super) fn step_nanos(format: u32) -> i64 {
+    if legacy::has_times_in_nanos(format) { 1 } else { NANOS_PER_MICRO }
 }
 
 fn replace<const N: usize>(

@@ -28,7 +28,6 @@ use super::{BLOCKS_KEY, FORMAT, SHARD_KEY, ShardError, footer};
 use crate::model::id_terms::{for_each_id_hash, for_each_id_term};
 use crate::model::{
     ColumnValue, IdHash, RecordId, RecordsView, TraceId, UnixNanos, Value, Within, for_each_term,
-    has_letter_variants, runs_lowercase,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest, for_each_text};
 
@@ -269,13 +268,7 @@ impl ShardScan<'_> {
             let predicate = Predicate::Text(TextTest::Word(word.to_owned()));
             lookups.push((format!("word\0{word}"), predicate));
         };
-        for_each_text(view, local, |text| {
-            if self.reader.lacks_usual_letters() && has_letter_variants(text) {
-                runs_lowercase(text, &mut add_word);
-            } else {
-                for_each_term(text, &mut add_word);
-            }
-        });
+        for_each_text(view, local, |text| for_each_term(text, &mut add_word));
         for_each_column_value(view, local, |column, value| {
             lookups.extend(
                 Field::of_column(column)

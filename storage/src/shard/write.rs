@@ -94,8 +94,7 @@ pub(super) struct ShardDescription {
     /// Attributes whose values are stored in the column of request ids in some rows.
     #[serde(default)]
     pub(super) request_keys: BTreeSet<String>,
-    /// Attributes that are stored in the general column in some rows; none if there are too many,
-    /// or if an older version did not list them.
+    /// Attributes that are stored in the general column in some rows; none if they are not listed.
     #[serde(default, serialize_with = "packed_if_many", deserialize_with = "unpacked")]
     pub(super) general_keys: Option<BTreeSet<String>>,
     /// The number of rows in the shared section; none if the shard has only one section.

@@ -504,6 +504,7 @@ impl StoreInner {
                 opened.shard_writer.objects.clone(),
                 settings,
                 metrics.partial_results_reused.clone(),
+                opened.shard_writer.parser,
             )),
             metrics,
             shard_writer: opened.shard_writer,

@@ -224,6 +224,7 @@ pub(crate) fn recover(
         local_claim: Arc::new(LocalClaim::new(next_flush_id)),
         id_index,
         summarizer,
+        parser: decode.message_parser(),
     };
 
     let shards = catalog.shards()?;

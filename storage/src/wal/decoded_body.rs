@@ -12,7 +12,9 @@ use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
 
 use super::request::{BodyFormat, DecodedRequest, RawRequest};
+use crate::legacy::{PlaceKind, with_message_places};
 use crate::model::Signal;
+use crate::model::message::MessageParser;
 
 /// The smallest alignment of buffers that Arrow allows.
 const ALIGNMENT_BYTES: usize = 8;
@@ -41,7 +43,10 @@ impl BodyFormat {
 
 impl RawRequest {
     /// The records of a body whose format [needs no decoder](BodyFormat::is_decoded).
-    pub(crate) fn decoded_body(&self) -> Result<DecodedRequest, String> {
+    pub(crate) fn decoded_body(
+        &self,
+        parser: Option<MessageParser>,
+    ) -> Result<DecodedRequest, String> {
         let (signal, mut body) = (self.format.signal(), Buffer::from(self.body.clone()));
         let read = StreamDecoder::new().decode(&mut body).map_err(|error| error.to_string())?;
         let schema = signal.schema();
@@ -51,7 +56,10 @@ impl RawRequest {
         let columns = read.columns().iter().map(|it| make_array(copy(it.to_data())));
         let newer = schema.fields().iter().skip(read.num_columns());
         let newer = newer.map(|field| new_null_array(field.data_type(), read.num_rows()));
-        let records = RecordBatch::try_new(signal.schema(), columns.chain(newer).collect());
+        let mut records = RecordBatch::try_new(signal.schema(), columns.chain(newer).collect());
+        if let (Signal::Logs, Some(parser)) = (signal, parser) {
+            records = records.and_then(|it| with_message_places(it, parser, PlaceKind::Ordinary));
+        }
         let records = records.map_err(|error| error.to_string())?;
         Ok(DecodedRequest { signal, records, has_own_timestamps: true })
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use bytes::Bytes;
 
+use crate::model::message::MessageParser;
 use crate::model::{Signal, Tenant, UnixNanos};
 
 /// Defines the formats, so that [`BodyFormat::ALL`] has each of them.
@@ -152,6 +153,12 @@ pub trait RequestDecoder {
     ) -> Result<DecodedRequest, String> {
         let _ = records_max;
         self.decode(request)
+    }
+
+    /// The parser that finds the message of a log which an earlier release stored without its
+    /// place. Without one, that message is the body.
+    fn message_parser(&self) -> Option<MessageParser> {
+        None
     }
 
     /// Everything that decides which records this decoder finds in a body: its version and its

@@ -62,7 +62,7 @@ pub fn for_each_id_word(view: &RecordsView<'_>, rows: Range<usize>, mut visit: i
             visit_text(state, &mut visit);
         }
         // With the place of its message, the decoded body is one of the texts.
-        let body = view.body(row).filter(|_| view.message_place(row).is_none());
+        let body = view.body(row).filter(|_| !view.has_ordinary_place(row));
         for json in [body, view.links_json(row)].into_iter().flatten() {
             visit_json(json, &mut visit);
         }

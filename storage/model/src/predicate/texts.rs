@@ -1,8 +1,7 @@
 //! Lists the texts of a record that word searches cover.
 //!
 //! A log has its body and its line both as they were written and decoded, so `KeyError` finds
-//! `"Traceback\nKeyError"`. A log without the place of its message has them only as written,
-//! because the index of its shard has no other words.
+//! `"Traceback\nKeyError"`. A log with a [late place](message) has them only as written.
 
 use std::borrow::Cow;
 
@@ -81,7 +80,7 @@ fn visit_decoded<const N: usize>(
     texts: [Option<&str>; N],
     mut visit: impl FnMut(&str),
 ) {
-    if view.message_place(row).is_some() {
+    if view.has_ordinary_place(row) {
         texts.into_iter().flatten().filter_map(decoded).for_each(|text| visit(&text));
     }
 }
@@ -98,7 +97,7 @@ fn visit_texts<'a>(
     let mut visit_attribute = |key: &str, text: Cow<'a, str>| {
         // An original that ends with the line, behind an envelope, has its words.
         line.take_if(|line| text.strip_suffix(*line).is_some_and(|rest| rest.ends_with(' ')));
-        let has_codes = key == ORIGINAL_KEY && view.message_place(row).is_some();
+        let has_codes = key == ORIGINAL_KEY && view.has_ordinary_place(row);
         let plain = has_codes.then(|| decoded(&text)).flatten();
         visit(text);
         plain.into_iter().for_each(|text| visit(text.into()));

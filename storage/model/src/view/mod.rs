@@ -351,6 +351,12 @@ impl<'a> RecordsView<'a> {
         self.columns.message_place.is_some_and(|places| !places.value_data().is_empty())
     }
 
+    /// Whether a log has the place of its message, and that place is not [late](crate::message).
+    #[inline]
+    pub fn has_ordinary_place(&self, row: usize) -> bool {
+        self.message_place(row).is_some_and(|place| !place.starts_with(crate::message::LATE_MARK))
+    }
+
     /// The value of the column `message_place`.
     #[inline]
     pub(crate) fn message_place(&self, row: usize) -> Option<&'a str> {

@@ -454,8 +454,7 @@ impl Snapshot {
             .with(&field_columns())
             .with(&TIME_COLUMNS)
             .with_every_attribute();
-        let mut sink =
-            Fields { range: TimeRange(start, end), counts: FieldCounts::default(), of_parts: true };
+        let mut sink = Fields { range: TimeRange(start, end), counts: FieldCounts::default() };
         let scan = FieldScan { predicate: predicate.clone(), start, end };
         let sharing = Sharing::new(&scan, |sink: &mut Fields, it, _| sink.counts.add_all(it));
         // Footers have the counts of all records.

@@ -14,6 +14,7 @@ use bytes::Bytes;
 
 use super::{Coverage, ReadError, Snapshot};
 use crate::memtable::ShardList;
+use crate::model::message::MessageParser;
 use crate::model::{Signal, UnixNanos};
 use crate::predicate::Predicate;
 use crate::read::snapshot::scan::time_range::TimeRange;
@@ -279,10 +280,11 @@ impl Snapshot {
 /// The files of a rollup of these segments. A summarizer that panics gives none.
 pub(crate) fn summarize(
     summarizer: Summarizer,
+    parser: Option<MessageParser>,
     segments: &[(ShardMeta, Bytes)],
     cancelled: &dyn Fn() -> bool,
 ) -> Result<RollupContent, ReadError> {
-    let (records, signal) = (Snapshot::of_segments(segments), segments[0].0.signal);
+    let (records, signal) = (Snapshot::of_segments(segments, parser), segments[0].0.signal);
     let summarizing = AssertUnwindSafe(|| summarizer(&records, signal, cancelled));
     catch_unwind(summarizing).unwrap_or_else(|_| {
         tracing::error!(shard = segments[0].0.path, "the rollup of a shard cannot be computed");

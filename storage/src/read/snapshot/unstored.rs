@@ -13,6 +13,7 @@ use super::scan::batch::Batch;
 use crate::id_index::MeteredIdIndex;
 use crate::memtable::{MemBatch, ShardList};
 use crate::metrics::Metrics;
+use crate::model::message::MessageParser;
 use crate::model::{Record, RecordId};
 use crate::read::shard_cache::ShardCache;
 use crate::settings::StoreSettings;
@@ -27,7 +28,12 @@ static EMPTY: LazyLock<Snapshot> = LazyLock::new(|| {
         batches: Vec::new(),
         shards: Arc::default(),
         next_record: RecordId(0),
-        cache: Arc::new(ShardCache::new(objects, &StoreSettings::default(), Counter::default())),
+        cache: Arc::new(ShardCache::new(
+            objects,
+            &StoreSettings::default(),
+            Counter::default(),
+            None,
+        )),
         id_index: Arc::new(id_index.expect("an empty folder in memory can be listed")),
         hidden: Default::default(),
         deletion_epoch: 0,
@@ -68,7 +74,10 @@ impl Snapshot {
     }
 
     /// A snapshot of segments in memory. Its scans are on one thread, and have small caches.
-    pub(super) fn of_segments(segments: &[(ShardMeta, Bytes)]) -> Snapshot {
+    pub(super) fn of_segments(
+        segments: &[(ShardMeta, Bytes)],
+        parser: Option<MessageParser>,
+    ) -> Snapshot {
         let objects = Arc::new(InMemory::new());
         let store = |(number, (segment, bytes)): (usize, &(ShardMeta, Bytes))| {
             let path = number.to_string();
@@ -81,7 +90,7 @@ impl Snapshot {
         Snapshot {
             shards,
             next_record: RecordId(u64::MAX),
-            cache: Arc::new(ShardCache::new(objects, &settings, Counter::default())),
+            cache: Arc::new(ShardCache::new(objects, &settings, Counter::default(), parser)),
             is_on_one_thread: true,
             ..EMPTY.clone()
         }

@@ -29,9 +29,6 @@ impl ShardIndex {
         &self,
         test: &TextTest,
     ) -> Result<Vec<BodyWords>, ShardError> {
-        if !self.cover.beside_bodies {
-            return Ok(Vec::new());
-        }
         let mut alternatives = alternatives_of(test);
         if alternatives.len() == 1 {
             return self.body_words_of(alternatives.remove(0));

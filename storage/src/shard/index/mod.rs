@@ -116,13 +116,6 @@ impl Candidates {
 /// The rows of the literals that were searched.
 type KnownLiterals = BTreeMap<RequiredLiteral, Candidates>;
 
-/// Whether the words in an index narrow a search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Words {
-    Used,
-    Ignored,
-}
-
 /// An open index.
 pub(super) struct ShardIndex {
     signal: Signal,
@@ -133,8 +126,6 @@ pub(super) struct ShardIndex {
     directory: IndexDirectory,
     cover: IndexCoverage,
     outliers: Option<OutliersLayout>,
-    /// Whether the words of original lines are missing.
-    lacks_words: bool,
     /// How often the fingerprint index was searched.
     searches: AtomicUsize,
 }
@@ -147,7 +138,6 @@ impl ShardIndex {
         pages: FingerprintIndexLayout,
         cover: IndexCoverage,
         outliers: Option<OutliersLayout>,
-        has_originals: bool,
     ) -> Result<ShardIndex, ShardError> {
         if !pages.is_valid() {
             return Err(ShardError::Form(
@@ -162,7 +152,6 @@ impl ShardIndex {
                 segments.len()
             )));
         };
-        let lacks_words = has_originals && !cover.doubles.contains(ORIGINAL_KEY);
         let segment = SegmentReader::open(segment)?;
         directory.set_open();
         Ok(ShardIndex {
@@ -174,7 +163,6 @@ impl ShardIndex {
             directory,
             cover,
             outliers,
-            lacks_words,
             searches: AtomicUsize::new(0),
         })
     }
@@ -206,21 +194,6 @@ impl ShardIndex {
 
     pub(super) fn summary_file(&self) -> io::Result<Option<bytes::Bytes>> {
         self.directory.read_optional(SUMMARY_FILE)
-    }
-
-    /// Whether it has values within other parts of a record.
-    pub(super) fn covers_within(&self) -> bool {
-        self.cover.within
-    }
-
-    /// Whether it has all terms of texts that are not plain.
-    pub(super) fn has_all_terms(&self) -> bool {
-        self.cover.all_terms
-    }
-
-    /// Whether it has the words with variants of letters also with the usual letters.
-    pub(super) fn has_usual_letters(&self) -> bool {
-        self.cover.usual_letters
     }
 
     fn find(&self, key: Fingerprint) -> Result<Candidates, ShardError> {
@@ -259,29 +232,25 @@ impl ShardIndex {
     }
 
     /// Rows that may match the predicate.
-    pub(super) fn narrow(
-        &self,
-        predicate: &Predicate,
-        words: Words,
-    ) -> Result<Candidates, ShardError> {
+    pub(super) fn narrow(&self, predicate: &Predicate) -> Result<Candidates, ShardError> {
         match predicate {
             Predicate::And(all) => {
                 let mut narrowed = Candidates::All;
                 for inner in all {
-                    narrowed = narrowed.and(self.narrow(inner, words)?);
+                    narrowed = narrowed.and(self.narrow(inner)?);
                     if narrowed == Candidates::none() {
                         break;
                     }
                 }
                 Ok(narrowed)
             }
-            Predicate::Or(any) => self.narrow_alternatives(any, words),
-            Predicate::Text(test) => self.narrow_text(test, words),
-            Predicate::Field { field, test } => match self.narrow_field(field, test, words)? {
+            Predicate::Or(any) => self.narrow_alternatives(any),
+            Predicate::Text(test) => self.narrow_text(test),
+            Predicate::Field { field, test } => match self.narrow_field(field, test)? {
                 Candidates::All if self.cover.keys => self.narrow_by_keys(field, test),
                 rows => Ok(rows),
             },
-            Predicate::AnyValue(test) => self.narrow_any_value(test, words),
+            Predicate::AnyValue(test) => self.narrow_any_value(test),
             Predicate::Id(test) => self.rows_with(test.terms().iter().flat_map(IdTerm::keys)),
             Predicate::Signal(signal) if *signal != self.signal => Ok(Candidates::none()),
             Predicate::HasFailedResponse => {
@@ -302,15 +271,11 @@ impl ShardIndex {
 
     /// Rows that may match one of some predicates. The ranges are merged whenever their number has
     /// doubled, so a long list is not sorted again for each member.
-    fn narrow_alternatives(
-        &self,
-        any: &[Predicate],
-        words: Words,
-    ) -> Result<Candidates, ShardError> {
+    fn narrow_alternatives(&self, any: &[Predicate]) -> Result<Candidates, ShardError> {
         let mut merged = RowRanges::default();
         let mut pending = Vec::new();
         for inner in any {
-            let Candidates::Rows(rows) = self.narrow(inner, words)? else {
+            let Candidates::Rows(rows) = self.narrow(inner)? else {
                 return Ok(Candidates::All);
             };
             pending.extend_from_slice(rows.ranges());
@@ -325,11 +290,11 @@ impl ShardIndex {
     }
 
     /// Rows that may have the id word of a test in a text, in another value, or as an id.
-    fn narrow_any_value(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {
+    fn narrow_any_value(&self, test: &TextTest) -> Result<Candidates, ShardError> {
         let Some(word) = test.id_word().filter(|_| self.cover.id_words) else {
             return Ok(Candidates::All);
         };
-        let mut rows = self.narrow_text(&TextTest::Word(word.to_owned()), words)?;
+        let mut rows = self.narrow_text(&TextTest::Word(word.to_owned()))?;
         if !is_number(truncated(word)) {
             // The word has no entry for a page in which a text has it.
             if let Candidates::Rows(in_texts) = &mut rows {
@@ -343,9 +308,8 @@ impl ShardIndex {
         Ok(rows)
     }
 
-    fn narrow_text(&self, test: &TextTest, words: Words) -> Result<Candidates, ShardError> {
+    fn narrow_text(&self, test: &TextTest) -> Result<Candidates, ShardError> {
         match test {
-            _ if self.lacks_words || words == Words::Ignored => Ok(Candidates::All),
             TextTest::Word(word) => self.all_of(terms_of_word(word)),
             TextTest::Prefix(prefix) => {
                 let mut terms: Vec<&str> = terms_of_word(prefix).collect();
@@ -358,7 +322,7 @@ impl ShardIndex {
             }
             TextTest::PhrasePrefix(phrase) => {
                 let Some((last, whole)) = phrase.split_last() else { return Ok(Candidates::All) };
-                let last = self.narrow_text(&TextTest::Prefix(last.clone()), words)?;
+                let last = self.narrow_text(&TextTest::Prefix(last.clone()))?;
                 Ok(self.all_of(whole.iter().flat_map(|word| terms_of_word(word)))?.and(last))
             }
             TextTest::Regex(regex) | TextTest::Stars(regex) => {
@@ -397,19 +361,14 @@ impl ShardIndex {
         Ok(narrowed)
     }
 
-    fn narrow_field(
-        &self,
-        field: &Field,
-        test: &FieldTest,
-        words: Words,
-    ) -> Result<Candidates, ShardError> {
+    fn narrow_field(&self, field: &Field, test: &FieldTest) -> Result<Candidates, ShardError> {
         if let Field::Anywhere(keys) = field {
-            let own = self.narrow_field(&Field::Any(keys.clone()), test, words)?;
+            let own = self.narrow_field(&Field::Any(keys.clone()), test)?;
             // All parts of a record share their entries.
             let within = Field::Within(Within::Members, keys.clone());
-            return Ok(own.or(self.narrow_field(&within, test, words)?));
+            return Ok(own.or(self.narrow_field(&within, test)?));
         }
-        let literal = match self.indexed_test(field, test) {
+        let literal = match indexed_test(field, test) {
             FieldTest::Compare(Comparison::Equal, literal)
                 if literal.text.len() <= VALUE_BYTES_MAX =>
             {
@@ -418,9 +377,9 @@ impl ShardIndex {
             FieldTest::Compare(Comparison::Equal, literal)
                 if matches!(field, Field::Within(Within::Events, _)) =>
             {
-                return self.words_of_value(literal, words);
+                return self.words_of_value(literal);
             }
-            FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text, words),
+            FieldTest::Text(text) if *field == Field::Body => return self.narrow_text(text),
             FieldTest::Regex(regex)
                 if matches!(
                     field,
@@ -431,7 +390,7 @@ impl ShardIndex {
                         | Field::Name
                 ) =>
             {
-                return self.narrow_text(&TextTest::Regex(regex.clone()), words);
+                return self.narrow_text(&TextTest::Regex(regex.clone()));
             }
             _ => return Ok(Candidates::All),
         };
@@ -451,16 +410,14 @@ impl ShardIndex {
                 Ok(Candidates::none())
             }
             Field::Body | Field::Message | Field::EventMessage => {
-                self.narrow_text(&phrase_of(literal), words)
+                self.narrow_text(&phrase_of(literal))
             }
             Field::Within(Within::Members, keys) if self.some_resource_has_member(keys, test) => {
                 Ok(Candidates::All)
             }
-            Field::Within(_, keys) if self.cover.within => self.attribute(keys, literal),
-            Field::Within(Within::Events, _) => self.words_of_value(literal, words),
+            Field::Within(_, keys) => self.attribute(keys, literal),
             Field::Any(_)
             | Field::Anywhere(_)
-            | Field::Within(..)
             | Field::Resource(_)
             | Field::Time
             | Field::Severity
@@ -475,12 +432,6 @@ impl ShardIndex {
             | Field::SeverityText
             | Field::StatusMessage => Ok(Candidates::All),
         }
-    }
-
-    /// The test by which the index is searched. A path has the same entry with and without a query.
-    fn indexed_test<'t>(&self, field: &Field, test: &'t FieldTest) -> &'t FieldTest {
-        let is_path = field.keys().is_some_and(|keys| keys.iter().all(|key| PATH.has(key)));
-        if is_path && self.cover.paths { test.of_whole() } else { test }
     }
 
     /// Rows that may have a value in a field.
@@ -515,11 +466,11 @@ impl ShardIndex {
 
     /// Rows whose texts have the words of a value, including the texts of events. Numbers may be
     /// written in other ways, and strings in a list are escaped, so these are not narrowed.
-    fn words_of_value(&self, literal: &Literal, words: Words) -> Result<Candidates, ShardError> {
+    fn words_of_value(&self, literal: &Literal) -> Result<Candidates, ShardError> {
         if literal.number.is_some() || literal.text.chars().any(char::is_control) {
             return Ok(Candidates::All);
         }
-        self.narrow_text(&phrase_of(literal), words)
+        self.narrow_text(&phrase_of(literal))
     }
 
     fn some_resource_has_member(&self, keys: &[String], test: &FieldTest) -> bool {
@@ -618,12 +569,18 @@ impl ShardIndex {
     fn numbers_with(&self, part: &str) -> Result<Candidates, ShardError> {
         match LONGER_NUMBERS.iter().rfind(|(length, _)| part.len() >= *length) {
             _ if !self.may_be_in_number(part) => Ok(Candidates::none()),
-            Some((_, longer)) if self.cover.long_numbers => {
+            Some((_, longer)) => {
                 Ok(self.word(part)?.or(self.find(Fingerprint::of_value(number_words(), longer))?))
             }
-            _ => Ok(Candidates::All),
+            None => Ok(Candidates::All),
         }
     }
+}
+
+/// The test by which the index is searched. A path has the same entry with and without a query.
+fn indexed_test<'t>(field: &Field, test: &'t FieldTest) -> &'t FieldTest {
+    let is_path = field.keys().is_some_and(|keys| keys.iter().all(|key| PATH.has(key)));
+    if is_path { test.of_whole() } else { test }
 }
 
 fn phrase_of(literal: &Literal) -> TextTest {

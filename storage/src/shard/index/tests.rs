@@ -1,11 +1,5 @@
-//! Tests that the index misses no word in mixed scripts, also if it has only runs.
+//! Tests that the index misses no word in mixed scripts.
 
-use std::path::PathBuf;
-use std::sync::Arc;
-
-use futures::executor::block_on;
-use object_store::memory::InMemory;
-use object_store::{ObjectStore, ObjectStoreExt as _};
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
@@ -13,9 +7,9 @@ use proptest::test_runner::RngSeed;
 use super::*;
 use crate::model::{LogRow, LogsBuilder, RecordsView, UnixNanos, ValueKind};
 use crate::predicate::{matching_rows, matching_rows_of_each};
+use crate::shard::ShardReader;
 use crate::shard::sections::PAGE_ROWS;
 use crate::shard::tests::opened;
-use crate::shard::{Projection, ShardReader, verify_shard};
 
 const DIGEST: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 #[rustfmt::skip]
@@ -24,18 +18,6 @@ const PIECES: [&str; 24] = [
     "\u{301}", "İ", "秒", "超时", "数据库连接失败请稍后重试或者联系系统管理员处理", "か",
     "\u{3099}", "が", "ไม่", "พบ", "주문", "\u{110B}\u{1175}",
 ];
-
-/// A shard of `tests/compat/runs`, which a program wrote that indexed only runs.
-fn older(day: u8) -> ShardReader {
-    let path = format!("default/logs/2026-03-0{day}/{day:016}-{day:016}.parquet");
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/compat/runs");
-    let bytes = bytes::Bytes::from(std::fs::read(folder.join(&path)).unwrap());
-    let verified = verify_shard(&path, &bytes, None).unwrap();
-    assert_eq!(verified.faults, Vec::<String>::new());
-    let objects: Arc<dyn ObjectStore> = Arc::new(InMemory::new());
-    block_on(objects.put(&verified.meta.path.as_str().into(), bytes.into())).unwrap();
-    ShardReader::open(objects, verified.meta).unwrap()
-}
 
 fn shard_of(texts: &[impl AsRef<str>]) -> ShardReader {
     let mut logs = LogsBuilder::with_capacity(0);
@@ -115,11 +97,6 @@ proptest! {
     ) {
         check(&shard_of(&texts.iter().map(|text| text.concat()).collect::<Vec<_>>()), &parts);
     }
-
-    #[test]
-    fn index_and_scan_agree_in_shards_with_only_runs(day in 1..5_u8, parts in any_parts()) {
-        check(&older(day), &parts);
-    }
 }
 
 #[test]
@@ -127,7 +104,6 @@ fn terms_narrow_a_search_in_unspaced_text() {
     let reader = shard_of(&["数据库连接超时", "调用Payment超时", "时间超过", "cafe\u{301}"]);
     let rows = |text| reader.among_all(reader.narrow(&word(text))).rows().collect::<Vec<_>>();
     assert_eq!(["超时", "payment", "café"].map(rows), [vec![0, 1], vec![1], vec![3]]);
-    assert!(!reader.lacks_terms());
 }
 
 #[test]
@@ -142,22 +118,4 @@ fn an_id_in_a_regular_expression_reads_only_the_pages_that_may_contain_it() {
     let mut pages = Vec::from_iter(rows.rows().map(|row| row / PAGE_ROWS));
     pages.dedup();
     assert_eq!(pages, [1, 3, 5]);
-}
-
-#[test]
-fn an_index_with_only_runs_is_used_if_all_texts_are_plain() {
-    let plain = older(1);
-    assert!(plain.lacks_terms());
-    assert_eq!(plain.among_all(plain.narrow(&word("disk"))).len(), 1);
-    // Every term in the dictionaries of the first two is ASCII.
-    for (day, text, expected) in [(2, "30", 1), (3, "refused", 1), (4, "timeout", 72)] {
-        let (reader, word, mut found) = (older(day), word(text), 0);
-        let candidates = reader.among_all(reader.narrow(&word));
-        let mut count = |view: &RecordsView<'_>, _: &[u32]| {
-            found += (0..view.len()).filter(|row| word.matches(view, *row)).count();
-            Ok(true)
-        };
-        reader.read(&candidates, Projection::Records, &mut count).unwrap();
-        assert_eq!(found, expected, "{text}");
-    }
 }

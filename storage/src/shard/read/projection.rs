@@ -31,6 +31,8 @@ pub(super) struct WantedFields<'a> {
     pub(super) fields: Vec<usize>,
     /// Which entries of the map are needed; none for all, in their places.
     pub(super) entries: Option<&'a RequiredColumns>,
+    /// Whether the places of messages are needed, also if the shard has none.
+    pub(super) has_places: bool,
     /// Whether the caller reads further rows and columns next.
     pub(super) is_lookup: bool,
     /// The pattern of the search for which they are read.
@@ -40,7 +42,7 @@ pub(super) struct WantedFields<'a> {
 impl WantedFields<'_> {
     /// These fields as they are stored.
     pub(super) fn of(fields: Vec<usize>) -> Self {
-        WantedFields { fields, entries: None, is_lookup: false, pattern: None }
+        WantedFields { fields, entries: None, has_places: false, is_lookup: false, pattern: None }
     }
 }
 
@@ -67,6 +69,7 @@ impl ShardReader {
             fields: fields.map(|(number, _)| number).collect(),
             entries: columns
                 .filter(|it| !it.contain_every_attribute() && !is_in_lines(column::ATTRIBUTES)),
+            has_places: is_asked(column::MESSAGE_PLACE),
             is_lookup: matches!(wanted, Projection::Lookup(_)),
             pattern,
         }
@@ -74,7 +77,7 @@ impl ShardReader {
 
     fn is_wanted(&self, columns: &RequiredColumns, name: &str) -> bool {
         match name {
-            column::RESOURCE => columns.contain_resource_of(|| self.noted_fields()),
+            column::RESOURCE => columns.contain_resource_of(|| self.fields()),
             column::TIME_NANOS => columns.contain(self.meta.signal.time_column()),
             TEMPLATE_COLUMN => columns.contain(&attribute_column(ORIGINAL_KEY)),
             APP_TEMPLATE_COLUMN => columns.contain(column::APP_LINE),

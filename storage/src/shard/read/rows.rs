@@ -11,6 +11,7 @@ use parquet::arrow::{FieldLevels, ProjectionMask, parquet_to_arrow_field_levels}
 
 use super::projection::WantedFields;
 use super::{RowVisitor, ShardReader};
+use crate::legacy::PlaceKind;
 use crate::model::RecordsView;
 use crate::shard::file::ShardFile;
 use crate::shard::index::Candidates;
@@ -112,11 +113,14 @@ impl<'a> RowRead<'a> {
 
     fn pass(
         &self,
-        stored: RecordBatch,
+        mut stored: RecordBatch,
         numbers: &[u32],
         visit: &mut RowVisitor<'_>,
     ) -> Result<bool, ShardError> {
         let signal = self.shard.meta.signal;
+        if self.wanted.has_places {
+            stored = self.shard.with_places(stored, PlaceKind::of_read(self.shard.meta.format))?;
+        }
         let Some(pattern) = self.wanted.pattern else {
             return visit(&RecordsView::new(signal, &stored_form::join(signal, stored)?), numbers);
         };

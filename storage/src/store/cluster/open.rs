@@ -79,6 +79,7 @@ pub(crate) fn open(
             local_claim: Arc::default(),
             id_index: Arc::new(id_index),
             summarizer: Some(summarizer),
+            parser: node.decoders.own.message_parser(),
         },
         state: StoreState::default(),
         mode: node.clone(),

@@ -34,14 +34,19 @@ impl StoreInner {
 
     fn add_uncovered(&self, maintenance: &mut MaintenanceState) -> Result<bool, IdIndexError> {
         let is_lacking = |it: &Arc<ShardMeta>| !maintenance.skipped.is_damaged(&it.path);
-        if self.mode.is_shared() && !self.uncovered().iter().any(is_lacking) {
+        let id_index = &self.shard_writer.id_index;
+        if self.mode.is_shared()
+            && !id_index.has_outdated_runs()
+            && !self.uncovered().iter().any(is_lacking)
+        {
             return Ok(false);
         }
         let Some(work) = self.claim_in_index(maintenance, &[ADDING])? else { return Ok(false) };
         let claim = work.claim.as_ref();
+        id_index.remove_outdated()?;
         let mut addition = Addition::default();
         let read = maintenance.run_step(|it| self.read_uncovered(it, claim, &mut addition));
-        self.shard_writer.id_index.add(&addition.keys, &|| next_run(claim))?;
+        id_index.add(&addition.keys, &|| next_run(claim))?;
         read.map_err(|error| IdIndexError::Shard(error.to_string()))
     }
 

@@ -1,17 +1,16 @@
-//! Merges small shards into large ones and those into compound shards, and rewrites shards of older
-//! formats.
+//! Merges small shards into large ones and those into compound shards, and rewrites legacy shards.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
 use super::MaintenanceState;
 use crate::compaction::{
     CompoundLimits, FlushError, MergeMode, PurgeFilter, RewriteOutcome, choose_compound,
-    choose_shards, is_large, is_mature, reading,
+    choose_shards, is_large, is_mature,
 };
 use crate::model::{Signal, Tenant, UnixNanos};
-use crate::shard::{ShardMeta, ShardReader};
+use crate::shard::{FORMAT, ShardMeta};
 use crate::store::StoreInner;
 
 /// A compound shard covers at most a day, and at most this fraction (one tenth) of the retention.
@@ -25,6 +24,12 @@ enum Method {
     Rebuild,
     /// Their segments are copied into a compound shard.
     Concatenate,
+}
+
+impl Method {
+    fn for_one(shard: &ShardMeta) -> Method {
+        if shard.is_compound() { Method::Concatenate } else { Method::Rebuild }
+    }
 }
 
 impl StoreInner {
@@ -44,10 +49,11 @@ impl StoreInner {
         while !self.is_closing() {
             let (chosen, method) = if let Some(small) = self.choose_merge(maintenance, effort) {
                 (small, Method::Rebuild)
-            } else if let Some(older) = self.of_older_format(maintenance)? {
-                (vec![older], Method::Rebuild)
             } else if let Some(large) = self.choose_compound(maintenance, effort) {
                 (large, Method::Concatenate)
+            } else if let Some(legacy) = self.choose_upgrade(maintenance)? {
+                let method = Method::for_one(&legacy);
+                (vec![legacy], method)
             } else {
                 break;
             };
@@ -58,66 +64,6 @@ impl StoreInner {
             }
         }
         Ok(false)
-    }
-
-    /// The newest shard of an older format. Replaced files stay for a while, so the upgrade pauses
-    /// while they take much space.
-    fn of_older_format(
-        &self,
-        maintenance: &mut MaintenanceState,
-    ) -> Result<Option<Arc<ShardMeta>>, FlushError> {
-        const OBSOLETE_BYTES_MAX: u64 = 256 << 20;
-        if maintenance.garbage_bytes() >= OBSOLETE_BYTES_MAX {
-            return Ok(None);
-        }
-        let is_older = |shard: &Arc<ShardMeta>| {
-            !maintenance.is_unavailable(&shard.path) && !self.state.read().is_unpublished(shard)
-        };
-        let shards = self.state.read().shards.clone();
-        let older = shards.select(|it| it.format_min < crate::shard::FIRST_KEPT_FORMAT);
-        match older.map(|(_, shard)| shard.clone()).rfind(is_older) {
-            None => self.lacking_terms(maintenance),
-            older => Ok(older),
-        }
-    }
-
-    /// The newest shard whose index lacks terms. Only its footer shows that, so each footer is read
-    /// once, a few in each round. One machine begins with that when a query has opened such a
-    /// shard. An index node does not see the queries, so it begins at once.
-    fn lacking_terms(
-        &self,
-        maintenance: &mut MaintenanceState,
-    ) -> Result<Option<Arc<ShardMeta>>, FlushError> {
-        const FOOTERS_MAX: usize = 64;
-        if !self.mode.is_shared() && !self.cache.saw_lacking_terms() {
-            return Ok(None);
-        }
-        if maintenance.unexamined.as_ref().is_some_and(Vec::is_empty) {
-            return Ok(None);
-        }
-        // The segments of compound shards have the current format.
-        let shards = self.state.read().published(|it| it.has_plain);
-        let paths = || shards.iter().map(|shard| shard.path.clone()).collect();
-        let mut unexamined = maintenance.unexamined.take().unwrap_or_else(paths);
-        let by_path: HashMap<_, _> = shards.iter().map(|shard| (&shard.path, shard)).collect();
-        unexamined.retain(|path| by_path.contains_key(path));
-        let next = unexamined.iter().rev().filter(|path| !maintenance.is_unavailable(path));
-        let next: Vec<_> = next.take(FOOTERS_MAX).map(|path| by_path[path]).collect();
-        maintenance.unexamined = Some(unexamined);
-        for shard in next {
-            let open = || ShardReader::open(self.shard_writer.objects.clone(), (**shard).clone());
-            let began = Instant::now();
-            match reading(shard, open) {
-                // It stays in the list until it is replaced, because the rewrite may fail.
-                Ok(reader) if reader.lacks_terms() => return Ok(Some(shard.clone())),
-                Ok(_) => maintenance
-                    .unexamined
-                    .get_or_insert_default()
-                    .retain(|path| *path != shard.path),
-                Err(error) => self.skip(maintenance, &shard.path, error, began)?,
-            }
-        }
-        Ok(None)
     }
 
     fn choose_merge(
@@ -159,7 +105,7 @@ impl StoreInner {
         let (segment_rows_max, _) = self.settings.segment_limits();
         let is_candidate = |shard: &ShardMeta| {
             (self.is_large(maintenance, shard) || is_mature(shard.rows, segment_rows_max))
-                && (crate::shard::FIRST_KEPT_FORMAT..=crate::shard::FORMAT).contains(&shard.format)
+                && shard.format == FORMAT
                 && !shard.flush_ids.is_empty()
         };
         groups(maintenance, &shards, is_candidate).find_map(|mut group| {
@@ -201,7 +147,7 @@ impl StoreInner {
         shard: Arc<ShardMeta>,
         leaving: &PurgeFilter,
     ) -> Result<bool, FlushError> {
-        let method = if shard.is_compound() { Method::Concatenate } else { Method::Rebuild };
+        let method = Method::for_one(&shard);
         self.replace(maintenance, vec![shard], method, leaving)
     }
 

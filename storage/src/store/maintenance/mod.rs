@@ -17,6 +17,7 @@ mod round;
 mod skipped;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod wakeup;
 
 use std::collections::{HashMap, HashSet};
@@ -30,6 +31,7 @@ use crate::id_index::ShardKeys;
 use crate::memtable::{ImmutableMemtable, ShardList};
 use crate::metrics::Step;
 use crate::retention::RetentionInForce;
+use crate::shard::ShardMeta;
 use crate::store::StoreInner;
 use crate::thread_priority::lower_thread_priority;
 use crate::wal::{SeqNo, short_segment_bytes};
@@ -61,8 +63,8 @@ pub(crate) struct MaintenanceState {
     skipped: SkippedShards,
     /// What other processes have claimed, as far as this round has found.
     of_others: HashSet<String>,
-    /// Shards whose index may lack terms, the newest last; none until they are listed.
-    unexamined: Option<Vec<String>>,
+    /// Compound shards that may have legacy segments, the newest last; none until they are listed.
+    unexamined: Option<Vec<Arc<ShardMeta>>>,
     /// Shards whose records all belong to services that are kept for ever.
     kept_longest: HashSet<String>,
     /// What earlier rounds found in shards, so that they are not read again.

@@ -3,6 +3,7 @@
 
 mod compound;
 mod failing_reads;
+mod legacy;
 mod wrong_clocks;
 
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
 use crate::disk::LocalDisk;
+use crate::model::message::WHOLE_BODY;
 use crate::model::{
     LogRow, LogsBuilder, Record, RecordId, RowIds, Severity, Signal, Tenant, UnixNanos, ValueKind,
 };
@@ -77,6 +79,7 @@ fn decode(request: &RawRequest) -> Result<DecodedRequest, String> {
             ids: RowIds { request_id: Some(id), ..RowIds::default() },
             severity: Severity::INFO,
             body: Some((ValueKind::String, body)),
+            message_place: Some(WHOLE_BODY),
             ..LogRow::default()
         });
     }

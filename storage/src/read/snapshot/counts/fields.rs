@@ -20,9 +20,6 @@ use crate::read::snapshot::{Coverage, ReadError, Snapshot};
 pub(crate) struct Fields {
     pub(crate) range: TimeRange,
     pub(crate) counts: FieldCounts,
-    /// Whether fields of scopes, events and links are counted even if their columns must be read
-    /// for that.
-    pub(crate) of_parts: bool,
 }
 
 impl Fields {
@@ -69,9 +66,8 @@ impl RowSink for Fields {
     }
 
     fn take_shard(&mut self, shard: &ShardReader, cache: &ShardCache) -> bool {
-        let plain = if self.of_parts { ShardReader::fields } else { ShardReader::noted_fields };
         let unpacked = || cache.unpacked_fields(&shard.meta, || shard.packed_fields());
-        self.take_counts(&shard.meta, &|| plain(shard).cloned().or_else(unpacked))
+        self.take_counts(&shard.meta, &|| shard.fields().cloned().or_else(unpacked))
     }
 
     fn bounds_suffice(&self, time_min: UnixNanos, time_max: UnixNanos) -> bool {

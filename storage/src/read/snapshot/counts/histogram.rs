@@ -425,9 +425,9 @@ impl<'h> HistogramCollector<'h> {
             let is_wanted = first <= last && self.wants(first, last);
             if is_wanted { self.bucket_of_all(first, last).map(Some) } else { Some(None) }
         };
-        let (at_start, mut buckets) = (summary.rows_at_start.as_ref(), Vec::new());
+        let mut buckets = Vec::new();
         for slot in &summary.slots {
-            let rest = UnixNanos(slot.start.0.saturating_add(at_start.is_some().into()));
+            let rest = UnixNanos(slot.start.0.saturating_add(1));
             let of_rest = bucket_of(rest.max(slot.time_min), slot.time_max)?;
             buckets.resize(slot.groups_end as usize, [bucket_of(slot.start, slot.start)?, of_rest]);
         }
@@ -435,7 +435,7 @@ impl<'h> HistogramCollector<'h> {
         let mut values = FacetValues::of(self.histogram.by.as_ref(), &view);
         for group in matching_rows(&self.histogram.predicate, &view, &|| false)? {
             let group = group as usize;
-            let first = at_start.map_or(0, |rows| rows[group]);
+            let first = summary.rows_at_start[group];
             for (bucket, rows) in buckets[group].iter().zip([first, summary.rows[group] - first]) {
                 let Some(bucket) = bucket.filter(|_| rows > 0) else { continue };
                 let number = values.number(group, &mut |value| self.groups.number(value));

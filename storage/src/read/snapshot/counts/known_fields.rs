@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::fields::Fields;
 use crate::memtable::ShardList;
-use crate::model::field_stats::{FieldCounts, PART_COLUMNS, field_columns};
+use crate::model::field_stats::{FieldCounts, field_columns};
 use crate::model::{UnixNanos, column};
 use crate::predicate::{Predicate, RequiredColumns, TIME_COLUMNS};
 use crate::read::snapshot::reuse::{Reusing as _, WholeSegment};
@@ -91,18 +91,17 @@ impl Snapshot {
         &self,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<(FieldCounts, Coverage), ReadError> {
-        let of_parts = self.filter().is_some();
-        let question = of_parts.then(|| self.question_of_metadata(KnownFields::NAME)).flatten();
-        let empty = Fields { range: TimeRange(None, None), counts: Default::default(), of_parts };
+        let is_filtered = self.filter().is_some();
+        let question = is_filtered.then(|| self.question_of_metadata(KnownFields::NAME)).flatten();
+        let empty = Fields { range: TimeRange(None, None), counts: Default::default() };
         let mut sink = empty.clone();
         let mut coverage = self.coverage_of_parts();
         let columns = RequiredColumns::default().with(&field_columns()).with(&[column::LINE_FORM]);
-        let columns = if of_parts { columns } else { columns.without(&PART_COLUMNS) };
         let columns = columns.with(&TIME_COLUMNS).with_every_attribute();
         let all = Predicate::All;
         let scan = Scan::new(&all, columns, &self.hidden, ScanOrder::Whole);
         let read = |source: &Source, sink: &mut Fields, cancelled: &dyn Fn() -> bool| match source {
-            Source::Memory(_, batch) if !of_parts => self.load(batch).map(|batch| {
+            Source::Memory(_, batch) if !is_filtered => self.load(batch).map(|batch| {
                 batch.into_iter().for_each(|batch| sink.counts.add_all(batch.fields().clone()));
             }),
             Source::Memory(_, batch) => self.load(batch)?.map_or(Ok(()), |batch| {

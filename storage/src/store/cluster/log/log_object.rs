@@ -104,7 +104,7 @@ pub(crate) fn parse_listed(
 
 /// The decoders of all ingest nodes, whose versions and settings may differ from this node's.
 pub(crate) struct Decoders {
-    own: SharedDecoder,
+    pub(crate) own: SharedDecoder,
     pub(crate) own_description: String,
     others: Mutex<HashMap<String, SharedDecoder>>,
 }
