@@ -4,7 +4,7 @@ use needle_model::predicate::{Comparison, Field, FieldTest, Predicate, TextTest}
 use needle_model::with_usual_letters;
 
 /// Adds the spelling with usual letters to a search for words that have variants. The spelling of
-/// the query stays, because the index of an older shard has a word only as it is written.
+/// the query stays, because a text has its runs only as they are written.
 pub(super) fn in_both_spellings(search: Predicate) -> Predicate {
     let on_field = |field: &Field, test| Predicate::Field { field: field.clone(), test };
     let other = match &search {

@@ -31,7 +31,7 @@ pub fn words_lowercase(text: &str, visit: impl FnMut(&str)) {
 }
 
 /// Calls `visit` with each term of a text, maybe several times. Its runs are terms too: regular
-/// expressions are narrowed by them, and older nodes of a cluster look up nothing else.
+/// expressions are narrowed by them.
 pub fn for_each_term(text: &str, mut visit: impl FnMut(&str)) {
     if text.is_ascii() {
         return ascii_runs_lowercase(text, visit);
