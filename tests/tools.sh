@@ -6,7 +6,7 @@
 #     test      these, and the S3 server if Python has venv
 #     complete  all of the above; fails if a package of the system is missing
 #     interop   the same, with the programs of `make interop`
-#     cross     the same, with the programs of `make cross` instead
+#     cross     the same, with the programs of `make interop IN=cross` instead
 set -eu
 goal=${1:-complete}
 

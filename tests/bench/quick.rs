@@ -1,4 +1,5 @@
-//! Lists the records and questions of `make bench-quick`. They are few enough for two dev builds.
+//! Lists the records and questions of `make bench IN=quick`. They are few enough for two dev
+//! builds.
 
 use needle_test_support::text_lines::Form;
 

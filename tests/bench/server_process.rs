@@ -1,14 +1,13 @@
 //! Starts the measured program on a temporary folder, reads its resource usage, and stops it.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStderr, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::harness;
+use crate::harness::{self, FREE_PORTS, Process};
 
 /// The names of the data folder and of the settings file in the temporary folder.
 const DATA: &str = "data";
@@ -25,10 +24,9 @@ const SINGLE_THREADS: [&str; 4] =
 /// A measured server. When this is dropped, the process is killed and its folder removed.
 pub(crate) struct Program {
     file: PathBuf,
-    child: Child,
+    process: Process,
     folder: TempDir,
     core: Option<usize>,
-    addresses: BTreeMap<String, String>,
     /// The time from the start of the process until it is ready.
     pub(crate) start: Duration,
 }
@@ -54,23 +52,20 @@ impl Program {
     ) -> Result<Program, String> {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(SETTINGS), settings).unwrap();
-        let (child, addresses, start) = serve(file, folder.path(), core)?;
-        Ok(Program { file: file.to_owned(), child, folder, core, addresses, start })
+        let (process, start) = serve(file, folder.path(), core)?;
+        Ok(Program { file: file.to_owned(), process, folder, core, start })
     }
 
     /// Kills the program, and restarts it on the same folder.
     pub(crate) fn crash(&mut self) {
-        self.child.kill().unwrap();
+        self.process.kill();
         self.start_again();
     }
 
     /// Stops the program, and restarts it on the same folder.
     pub(crate) fn restart(&mut self) {
-        rustix::process::kill_process(
-            rustix::process::Pid::from_child(&self.child),
-            rustix::process::Signal::TERM,
-        )
-        .unwrap();
+        self.process.signal(rustix::process::Signal::TERM);
+        self.process.wait();
         self.start_again();
     }
 
@@ -81,24 +76,34 @@ impl Program {
     }
 
     fn start_again(&mut self) {
-        self.child.wait().unwrap();
-        (self.child, self.addresses, self.start) =
+        self.show_warnings();
+        (self.process, self.start) =
             serve(&self.file, self.folder.path(), self.core).expect("it started here before");
+    }
+
+    /// Prints what the server has written since it was ready.
+    fn show_warnings(&self) {
+        self.process
+            .stderr()
+            .lines()
+            .skip_while(|line| *line != "ready")
+            .skip(1)
+            .for_each(harness::say);
     }
 
     /// The base URL of the API.
     pub(crate) fn api(&self) -> String {
-        format!("http://{}", self.addresses["http"])
+        self.process.url()
     }
 
     /// The base URL of OTLP over HTTP.
     pub(crate) fn otlp(&self) -> String {
-        format!("http://{}", self.addresses["otlp-http"])
+        format!("http://{}", self.process.address("otlp-http"))
     }
 
     /// A connection to the port of a protocol.
     pub(crate) fn connect(&self, listener: &str) -> std::net::TcpStream {
-        std::net::TcpStream::connect(&self.addresses[listener]).unwrap()
+        std::net::TcpStream::connect(self.process.address(listener)).unwrap()
     }
 
     /// Runs a command of the same program against this server, without the user's profiles.
@@ -127,7 +132,7 @@ impl Program {
     }
 
     pub(crate) fn cpu(&self) -> Cpu {
-        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.child.id()))
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", self.process.id()))
             .unwrap()
             .map(|entry| entry.unwrap());
         // A thread may end while its files are read.
@@ -137,12 +142,12 @@ impl Program {
         let threads = tasks
             .filter_map(|task| Some((task.file_name().into_string().ok()?, used(&task.path())?)))
             .collect();
-        Cpu { threads, whole: ticks(&self.child.id().to_string(), OWN_TICKS) }
+        Cpu { threads, whole: ticks(&self.process.id().to_string(), OWN_TICKS) }
     }
 
     /// The name and the CPU time of the busiest of [`SINGLE_THREADS`], since the start.
     pub(crate) fn busiest_single_thread(&self) -> (&'static str, Duration) {
-        let id = self.child.id();
+        let id = self.process.id();
         let measure = |task: std::fs::DirEntry| {
             let own = std::fs::read_to_string(task.path().join("comm")).ok()?;
             let name = SINGLE_THREADS.into_iter().find(|name| *name == own.trim_end())?;
@@ -172,7 +177,8 @@ impl Program {
     }
 
     fn status_bytes(&self, name: &str) -> Option<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
+        let status =
+            std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
         let line = status.lines().find_map(|line| line.strip_prefix(name))?;
         Some(1024 * line.trim_end_matches("kB").trim().parse::<u64>().unwrap())
     }
@@ -216,9 +222,7 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // Both fail if the process has already ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.show_warnings();
     }
 }
 
@@ -264,40 +268,21 @@ fn shards(folder: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-fn serve(
-    file: &Path,
-    folder: &Path,
-    core: Option<usize>,
-) -> Result<(Child, BTreeMap<String, String>, Duration), String> {
-    let any_port = "127.0.0.1:0";
-    let settings = folder.join(SETTINGS);
+/// Starts a server, and returns it with the time until it was ready.
+fn serve(file: &Path, folder: &Path, core: Option<usize>) -> Result<(Process, Duration), String> {
     let mut command = needle(file, core);
-    command
-        .args(["serve", "--otlp-grpc", any_port, "--otlp-http", any_port, "--http", any_port])
-        .arg("--config")
-        .arg(settings)
-        .arg("--data")
-        .arg(folder.join(DATA))
-        .env("NEEDLE_LOG", "warn");
+    command.arg("serve").args(FREE_PORTS).env("NEEDLE_LOG", "warn");
+    command.arg("--config").arg(folder.join(SETTINGS)).arg("--data").arg(folder.join(DATA));
     let start = Instant::now();
-    let mut child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|error| error.to_string())?;
-    let mut stderr = BufReader::new(child.stderr.take().expect("stderr is piped"));
-    let (addresses, said) = listen(&mut stderr);
-    let taken = start.elapsed();
-    if said.lines().last() != Some("ready") {
-        // The process has ended or closed stderr, so it cannot be used.
-        let _ = child.kill();
-        child.wait().map_err(|error| error.to_string())?;
-        return Err(said);
+    let process = Process::spawn(&mut command);
+    // The pauses of `poll` would be a large part of the measured time.
+    while !process.is_ready() {
+        if process.has_ended() {
+            return Err(process.stderr());
+        }
+        harness::let_pass(Duration::from_millis(1));
     }
-    // Later output is forwarded to stderr, so that the pipe never fills up.
-    std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::stderr()));
-    Ok((child, addresses, taken))
+    Ok((process, start.elapsed()))
 }
 
 /// Creates a command for the program in `file`, with the environment of the tests.
@@ -314,24 +299,6 @@ fn needle(file: &Path, core: Option<usize>) -> Command {
         };
     }
     command
-}
-
-/// The addresses of the listeners by name, and the output until the server was ready or ended.
-fn listen(stderr: &mut BufReader<ChildStderr>) -> (BTreeMap<String, String>, String) {
-    let (mut addresses, mut said) = (BTreeMap::new(), String::new());
-    for line in stderr.lines().map_while(Result::ok) {
-        if let Some((name, address)) =
-            line.strip_prefix("listening on ").and_then(|rest| rest.split_once(' '))
-        {
-            addresses.insert(name.to_owned(), address.to_owned());
-        }
-        said.push_str(&line);
-        said.push('\n');
-        if line == "ready" {
-            break;
-        }
-    }
-    (addresses, said)
 }
 
 /// The disk blocks of a folder, as in `du`.

@@ -1,7 +1,7 @@
 //! Several nodes on one machine, with a PostgreSQL server and an S3 server of their own: every
 //! record that any node acknowledged is found on every query node, once, whatever dies.
 //!
-//! `make cluster DURATION=600 SEED=1` runs the campaign for longer.
+//! `make soak IN=cluster ONLY=campaign DURATION=600` runs the campaign for longer.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod access;

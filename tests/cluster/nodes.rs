@@ -9,7 +9,8 @@ use tempfile::TempDir;
 
 use crate::google::GoogleStorage;
 use crate::harness::{
-    Answer, Process, needle, post, program, run, search_at, stdout_of, try_get, try_post,
+    Answer, FREE_PORTS, Process, needle, post, program, run, search_at, stdout_of, try_get,
+    try_post,
 };
 use crate::servers::{Azurite, Postgres, S3, files_below};
 
@@ -130,9 +131,7 @@ impl Cluster {
     /// The command that starts a node.
     pub(crate) fn serve(&self, role: &str) -> Command {
         let mut command = self.command(&["serve", "--role", role]);
-        for listener in ["--otlp-grpc", "--otlp-http", "--http", "--peer-listen"] {
-            command.args([listener, "127.0.0.1:0"]);
-        }
+        command.args(FREE_PORTS).arg("--peer-listen=127.0.0.1:0");
         command
     }
 
@@ -199,8 +198,7 @@ impl Node {
     /// Starts a node with an empty cache.
     pub(crate) fn start(command: &mut Command) -> Node {
         let data = tempfile::tempdir().unwrap();
-        let process = Process::spawn(command.env("NEEDLE_DATA", data.path()));
-        process.wait_for("ready");
+        let process = Process::serve(command.env("NEEDLE_DATA", data.path()));
         Node { process, _data: data }
     }
 
@@ -222,7 +220,7 @@ impl Node {
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("http://{}", self.process.address("http"))
+        self.process.url()
     }
 
     /// Sends JSON log lines. Returns whether they were acknowledged.

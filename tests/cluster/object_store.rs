@@ -57,13 +57,13 @@ fn deleted_records_leave_the_disks_of_running_and_of_restarted_nodes() {
     node.flush(false);
     let start = |data: &str| {
         let process = Process::spawn(cluster.serve("query").env("NEEDLE_DATA", cluster.path(data)));
-        process.wait_for("ready");
+        process.wait_until_ready();
         process
     };
     let has_record = |data: &str| has_text(cluster.path(data).as_ref(), "erased-service");
     let [_running, mut stopped] = ["running", "stopped"].map(|data| {
         let process = start(data);
-        let url = format!("http://{}", process.address("http"));
+        let url = process.url();
         assert_eq!(search_at(&url, &[("q", "*")]).len(), 21);
         assert!(has_record(data));
         process

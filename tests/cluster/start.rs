@@ -59,7 +59,7 @@ fn a_node_waits_for_postgres_and_says_why() {
     node.signal(Signal::CONT);
     assert_waits(&node, "standby");
     cluster.postgres.promote();
-    node.wait_for("ready");
+    node.wait_until_ready();
     assert_eq!(send(&node), 200);
     assert_eq!(node.stderr().matches("listening on http ").count(), 1);
 }
@@ -100,7 +100,7 @@ fn a_new_cluster_waits_for_its_store_unless_the_bucket_is_wrong() {
     let node = Process::spawn(&mut cluster.serve("all"));
     assert_waits(&node, "the object store cannot be used");
     cluster.s3().signal(Signal::CONT);
-    node.wait_for("ready");
+    node.wait_until_ready();
     assert_eq!(send(&node), 200);
 }
 
@@ -112,7 +112,7 @@ fn a_node_waits_for_the_repair_of_its_catalog() {
     let node = Process::spawn(&mut cluster.serve("all"));
     assert_waits(&node, "needle repair");
     cluster.run(&["repair"]);
-    node.wait_for("ready");
+    node.wait_until_ready();
     assert_eq!(send(&node), 200);
 }
 

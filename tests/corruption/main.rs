@@ -3,7 +3,7 @@
 //! reports this, and a start may be rejected with a solution. But no record may be altered or
 //! duplicated, or missing without an error.
 //!
-//! `make corruption FLIPS=10000 SEED=1 DURATION=600` starts a long run. `make soak` runs it, too.
+//! `make soak IN=corruption FLIPS=10000` starts a long run.
 #![allow(clippy::unwrap_used)]
 
 mod corruption;
@@ -20,7 +20,7 @@ use folder::{End, Original};
 use needle_test_support::campaign::{deadline, number, rounds};
 use table::Table;
 
-const FLIPS_SHORT: u64 = 300;
+const FLIPS_SHORT: u64 = 20;
 /// The folder is also repaired and queried again after each of this many damages.
 const REPAIR_EVERY: u64 = 5;
 
@@ -28,7 +28,6 @@ const REPAIR_EVERY: u64 = 5;
 static PANICS: AtomicUsize = AtomicUsize::new(0);
 
 #[test]
-#[ignore = "needs soak"]
 fn damage_is_found_and_never_returned_as_records() {
     let flips = rounds("FLIPS", FLIPS_SHORT);
     let seed = number("SEED").unwrap_or(1);

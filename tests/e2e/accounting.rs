@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use opentelemetry_proto::tonic::collector::logs::v1::logs_service_client::LogsServiceClient;
 use prost::Message;
 
-use crate::harness::{Process, Server, poll, program, try_post};
+use crate::harness::{Server, poll, program, try_post};
 use crate::otlp::wire::{Endpoint, Signal, export, export_bytes};
 use crate::otlp::{self, MS, configured};
 
@@ -248,26 +248,10 @@ fn the_accounts_match_in_every_scrape() {
 #[test]
 fn records_that_the_store_refuses_are_rejected_and_replayed_ones_are_not_received_again() {
     let data = tempfile::tempdir().unwrap();
-    let any = "127.0.0.1:0";
     let mut command = Command::new("bash");
     let script = "trap '' XFSZ; ulimit -f 2048; exec \"$@\"";
-    command
-        .args([
-            "-c",
-            script,
-            "bash",
-            program(),
-            "serve",
-            "--otlp-grpc",
-            any,
-            "--otlp-http",
-            any,
-            "--http",
-            any,
-            "--data",
-        ])
-        .arg(data.path());
-    let refusing = Server::started(Process::spawn(&mut command), data);
+    command.args(["-c", script, "bash", program(), "serve"]);
+    let refusing = Server::start_by(&mut command, data);
     let log =
         |text: &str| otlp::logs(vec![otlp::logs_of("cart", vec![otlp::log(text, otlp::now())])]);
     for endpoint in [Endpoint::Grpc, Endpoint::Protobuf, Endpoint::Json] {

@@ -6,7 +6,9 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::encrypted::Authority;
-use crate::harness::{Process, Server, json_lines, metric, needle, poll, run, stdout_of, try_get};
+use crate::harness::{
+    FREE_PORTS, Process, Server, json_lines, metric, needle, poll, run, stdout_of, try_get,
+};
 use crate::webhook::Webhook;
 
 const ERRORS: &str = r#"[[rule]]
@@ -158,8 +160,7 @@ fn a_bad_file_keeps_the_rules_and_a_removed_rule_ends_its_alerts() {
     setup.wait_for_evaluations();
     assert_eq!(setup.alerts(|_| true)["alerts"][0]["state"], "firing");
     let mut start = needle(&["serve", "--alert-rules", file.to_str().unwrap()]);
-    start.args(["--http", "127.0.0.1:0", "--otlp-grpc", "127.0.0.1:0"]);
-    start.args(["--otlp-http", "127.0.0.1:0"]).arg("--data").arg(setup.path("other"));
+    start.args(FREE_PORTS).arg("--data").arg(setup.path("other"));
     assert_eq!(run(&mut start).status.code(), Some(78));
 
     std::fs::write(&file, "[[rule]]\nname = 'silent'\nquery = 'zz | count() | where count=0'")
@@ -313,10 +314,12 @@ fn firing_server(url: &str, roots: &str) -> Server {
     std::fs::write(path("roots.pem"), roots).unwrap();
 
     let mut command = needle(&["serve"]);
-    for listener in ["--otlp-grpc", "--otlp-http", "--http"] {
-        command.args([listener, "127.0.0.1:0"]);
-    }
-    command.arg("--data").arg(path("data")).arg("--config").arg(path("needle.toml"));
+    command
+        .args(FREE_PORTS)
+        .arg("--data")
+        .arg(path("data"))
+        .arg("--config")
+        .arg(path("needle.toml"));
     command.env("SSL_CERT_FILE", path("roots.pem")).env_remove("SSL_CERT_DIR");
     let server = Server::started(Process::spawn(&mut command), data);
     server.send_lines(&[1, 2].map(|n| json!({"level": "error", "msg": "failed", "n": n})));

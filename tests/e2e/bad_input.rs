@@ -298,7 +298,6 @@ fn an_unusable_folder_is_reported() {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn a_folder_without_permission_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let read_only = folder.path().to_str().unwrap();

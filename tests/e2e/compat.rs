@@ -20,7 +20,7 @@ fn the_restored_backup_of_each_release_gives_the_recorded_answers() {
 }
 
 #[test]
-fn a_fresh_folder_with_the_inputs_of_each_release_gives_the_recorded_answers() {
+fn a_fresh_folder_with_the_inputs_of_the_last_release_gives_the_recorded_answers() {
     replay("fresh");
 }
 

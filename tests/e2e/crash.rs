@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::harness::{Server, StopOnDrop, finish, metric, needle, poll, try_post};
+use crate::harness::{FREE_PORTS, Server, StopOnDrop, finish, metric, needle, poll, try_post};
 use crate::otlp::{self, MS};
 
 const SENDERS: usize = 4;
@@ -267,9 +267,7 @@ fn a_stop_ends_at_its_timeout_while_nobody_reads_stderr() {
     let (reader, mut stderr) = UnixStream::pair().unwrap();
     let mut command = needle(&["serve", "--log", "info", "--config", settings.to_str().unwrap()]);
     command.arg("--data").arg(folder.path().join("data"));
-    for listener in ["--otlp-grpc", "--otlp-http", "--http"] {
-        command.args([listener, "127.0.0.1:0"]);
-    }
+    command.args(FREE_PORTS);
     // The server warns that nobody listens there.
     command.env("NOTIFY_SOCKET", folder.path().join("notify"));
     let mut server = command.stderr(OwnedFd::from(stderr.try_clone().unwrap())).spawn().unwrap();

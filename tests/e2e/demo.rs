@@ -2,26 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::{Process, json_lines, needle, poll, run, stdout_of};
+use crate::harness::{FREE_PORTS, Process, json_lines, needle, poll, run, stdout_of};
 
 #[test]
 fn the_printed_ids_are_journeys_with_a_service_that_only_logs() {
-    let any_port = "127.0.0.1:0";
-    let mut demo = Process::spawn(&mut needle(&[
-        "demo",
-        "--http",
-        any_port,
-        "--otlp-http",
-        any_port,
-        "--otlp-grpc",
-        any_port,
-    ]));
+    let mut demo = Process::spawn(needle(&["demo"]).args(FREE_PORTS));
     let ids = poll("three ids on stdout", || {
         assert!(!demo.has_ended(), "{}\n{}", demo.stdout(), demo.stderr());
         let ids = ids_in(&demo.stdout());
         (ids.len() >= 3).then_some(ids)
     });
-    let url = format!("http://{}", demo.address("http"));
+    let url = demo.url();
     assert!(demo.stdout().contains(&url), "the address of the UI is printed: {}", demo.stdout());
     let mut services_seen = BTreeSet::new();
     for id in &ids {
@@ -96,21 +87,8 @@ fn shop() -> BTreeSet<Call> {
 
 #[test]
 fn a_demo_with_a_duration_ends() {
-    let any_port = "127.0.0.1:0";
-    let arguments = [
-        "demo",
-        "--no-history",
-        "--requests",
-        "5",
-        "--exit",
-        "--http",
-        any_port,
-        "--otlp-http",
-        any_port,
-        "--otlp-grpc",
-        any_port,
-    ];
-    let output = run(&mut needle(&arguments));
+    let arguments = ["demo", "--no-history", "--requests", "5", "--exit"];
+    let output = run(needle(&arguments).args(FREE_PORTS));
     assert!(!ids_in(&stdout_of(&output)).is_empty(), "{output:?}");
 }
 

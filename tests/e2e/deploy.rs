@@ -107,7 +107,6 @@ fn the_licenses_name_every_library_of_the_program() {
 }
 
 #[test]
-#[ignore = "needs git"]
 fn the_version_names_the_given_commit_or_one_of_the_repository() {
     let version = stdout_of(&run(&mut needle(&["--version"])));
     let commit = version.strip_prefix(concat!("needle ", env!("CARGO_PKG_VERSION"), " ("));

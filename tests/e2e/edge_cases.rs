@@ -5,7 +5,7 @@ use std::io::Read;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Server, needle, poll, post, try_get};
+use crate::harness::{Server, poll, post, try_get};
 use crate::otlp::{self, MS};
 use crate::search::START;
 
@@ -175,7 +175,6 @@ fn an_id_in_all_records_does_not_connect_journeys() {
 
 /// Fault 63: a client that does not read receives a gap, and no other client waits for it.
 #[test]
-#[ignore = "needs Linux"]
 fn a_tail_that_is_not_read_delays_no_other_client() {
     let server = Server::start();
     let agent: ureq::Agent = ureq::Agent::config_builder().build().into();
@@ -245,18 +244,10 @@ fn a_thousand_concurrent_queries_succeed_while_records_arrive() {
 #[test]
 fn the_server_runs_with_few_open_files() {
     let data = tempfile::tempdir().unwrap();
-    let any = "127.0.0.1:0";
-    let program = needle(&[]).get_program().to_string_lossy().into_owned();
     let mut command = std::process::Command::new("sh");
-    command.args([
-        "-c",
-        "ulimit -n 256; exec \"$0\" serve --otlp-grpc \"$1\" --otlp-http \"$1\" --http \"$1\" \
-         --data \"$2\"",
-        &program,
-        any,
-    ]);
-    let process = crate::harness::Process::spawn(command.arg(data.path()));
-    process.wait_for("ready");
+    command.args(["-c", "ulimit -n 256; exec \"$0\" serve \"$@\"", crate::harness::program()]);
+    let server = Server::start_by(&mut command, data);
+    let process = server.process();
     assert!(process.stderr().contains("open files"), "it warns: {}", process.stderr());
     let address = process.address("http");
     let idle: Vec<_> =
@@ -277,7 +268,6 @@ fn the_server_runs_with_few_open_files() {
 
 /// Fault 36, at a small scale.
 #[test]
-#[ignore = "needs Linux"]
 fn the_number_of_open_files_does_not_grow() {
     let server = Server::start();
     let open_files =

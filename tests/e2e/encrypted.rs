@@ -14,7 +14,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 use tonic::transport::{Channel, Endpoint};
 
-use crate::harness::{Server, poll, run};
+use crate::harness::{FREE_PORTS, Server, poll, run};
 use crate::otlp;
 
 /// A certificate authority and its certificates, as files.
@@ -433,17 +433,8 @@ fn a_key_that_all_users_can_read_is_rejected() {
     fs::set_permissions(authority.path("server.key"), fs::Permissions::from_mode(0o644)).unwrap();
     let flags = authority.flags(false);
     let data = tempfile::tempdir().unwrap();
-    let mut serve = crate::harness::needle(&[
-        "serve",
-        "--http",
-        "127.0.0.1:0",
-        "--otlp-grpc",
-        "127.0.0.1:0",
-        "--otlp-http",
-        "127.0.0.1:0",
-        "--data",
-    ]);
-    let refused = run(serve.arg(data.path()).args(flags));
+    let mut serve = crate::harness::needle(&["serve", "--data"]);
+    let refused = run(serve.arg(data.path()).args(FREE_PORTS).args(flags));
     assert_eq!(refused.status.code(), Some(78));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("chmod 600"), "{refused:?}");
 }

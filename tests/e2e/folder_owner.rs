@@ -30,7 +30,6 @@ fn folder_of_owner() -> tempfile::TempDir {
 }
 
 #[test]
-#[ignore = "needs root"]
 fn all_that_root_writes_belongs_to_the_owner_of_the_folder() {
     let mut server = Server::start_on(folder_of_owner());
     // Several threads copy these shards, and create the same folders at once.
@@ -62,7 +61,6 @@ fn all_that_root_writes_belongs_to_the_owner_of_the_folder() {
 }
 
 #[test]
-#[ignore = "needs root"]
 fn the_next_command_finishes_what_an_interrupted_one_has_created() {
     let create = |data: &Path| {
         let output = run(needle(&["token", "create", "--scope", "read", "--data"]).arg(data));
@@ -83,7 +81,6 @@ fn the_next_command_finishes_what_an_interrupted_one_has_created() {
 }
 
 #[test]
-#[ignore = "needs root"]
 fn a_link_in_the_folder_does_not_give_its_owner_another_file() {
     let data = folder_of_owner();
     let own = data.path().join("_needle");

@@ -41,7 +41,6 @@ fn stderr_of(output: &Output) -> String {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn each_row_shows_why_it_matched_in_100_columns() {
     let server = server();
     for (query, reason) in [

@@ -4,7 +4,9 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Answer, Server, needle, poll, post, program, request_with, run, stdout_of};
+use crate::harness::{
+    Answer, FREE_PORTS, Server, needle, poll, post, program, request_with, run, stdout_of,
+};
 
 /// Creates a token, and waits until `server` accepts it.
 pub(crate) fn token(server: &Server, scope: &str, tenant: &str) -> String {
@@ -157,17 +159,7 @@ fn tokens_can_be_created_before_the_first_start_and_survive_a_restart() {
     // With an unreadable token file, all requests are rejected.
     server.kill();
     std::fs::write(server.data().join("_needle/tokens.toml"), "version = 1\n[[tokens]]\n").unwrap();
-    let refused = run(&mut needle(&[
-        "serve",
-        "--http",
-        "127.0.0.1:0",
-        "--otlp-grpc",
-        "127.0.0.1:0",
-        "--otlp-http",
-        "127.0.0.1:0",
-        "--data",
-        &folder,
-    ]));
+    let refused = run(needle(&["serve", "--data", &folder]).args(FREE_PORTS));
     assert_eq!(refused.status.code(), Some(78), "{refused:?}");
 }
 
@@ -213,10 +205,10 @@ fn wrong_tokens_are_limited_by_address_and_do_not_lock_out_others() {
     let good = token(&server, "read", "default");
     as_caller(&server, "GET", "/api/v1/count", "ndl_read_wrong").expect(401);
     as_caller(&server, "GET", "/api/v1/count", &good).expect(200);
-    let refused = poll("a bound", || {
-        let answer = as_caller(&server, "GET", "/api/v1/count", "ndl_read_wrong");
-        (answer.status != 401).then_some(answer)
-    });
+    // With the pauses of `poll`, the 200 allowed tries would take half a minute.
+    let mut tries =
+        (0..10_000).map(|_| as_caller(&server, "GET", "/api/v1/count", "ndl_read_wrong"));
+    let refused = tries.find(|answer| answer.status != 401).expect("a bound");
     assert_eq!((refused.status, refused.header("retry-after")), (429, "3"));
     as_caller(&server, "GET", "/api/v1/count", &good).expect(200);
 }

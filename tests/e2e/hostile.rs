@@ -99,7 +99,6 @@ fn message(answer: &Answer) -> String {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn expensive_queries_are_answered_or_rejected_in_bounded_memory() {
     let server = stocked(records());
     let fetch = |query: &str, order: &str| {

@@ -10,7 +10,7 @@ use prost::Message as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::guard::token;
-use crate::harness::{Answer, Server, let_pass, poll, post, request_with};
+use crate::harness::{Answer, FREE_PORTS, Server, let_pass, poll, post, request_with};
 use crate::otlp;
 
 const PROTOBUF: &str = "application/x-protobuf";
@@ -247,20 +247,14 @@ fn otlp_76_idle_connections_are_closed_for_active_ones() {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn fault_68_a_server_without_free_file_descriptors_continues_to_run() {
     let data = tempfile::tempdir().unwrap();
     // The limit of this shell applies to the program.
-    let script = format!(
-        "ulimit -n 256 && exec {} serve --otlp-grpc 127.0.0.1:0 --otlp-http 127.0.0.1:0 --http \
-         127.0.0.1:0 --data {}",
-        crate::harness::program(),
-        data.path().display()
-    );
+    let mut command = std::process::Command::new("sh");
+    command.args(["-c", "ulimit -n 256; exec \"$0\" serve \"$@\"", crate::harness::program()]);
     let mut process =
-        crate::harness::Process::spawn(std::process::Command::new("bash").args(["-c", &script]));
-    process.wait_for("ready");
-    let url = format!("http://{}", process.address("http"));
+        crate::harness::Process::serve(command.args(FREE_PORTS).arg("--data").arg(data.path()));
+    let url = process.url();
     let crowd: Vec<TcpStream> = (0..600)
         .filter_map(|_| TcpStream::connect(url.trim_start_matches("http://")).ok())
         .collect();

@@ -233,7 +233,6 @@ fn steps_parse_the_first_few_of_many_large_lines_in_one_second() {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn a_record_of_the_largest_size_comes_back_within_the_memory_limit() {
     let server = Server::start_with(&["--memory-limit=512MiB"]);
     let message = "x".repeat((16 << 20) - 200);

@@ -55,7 +55,6 @@ fn status(user: u32, method: &str, url: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs root and curl"]
 fn only_root_and_the_user_of_the_server_destroy_data() {
     let program = SharedProgram::new();
     for address in ["--http=127.0.0.1:0", "--http=[::1]:0"] {

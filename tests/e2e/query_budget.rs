@@ -61,7 +61,6 @@ fn a_statement_has_the_same_answer_in_the_server_and_in_a_process_of_its_own() {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn a_query_that_asks_for_gigabytes_is_refused_with_the_name_of_the_limit() {
     let server = Server::start_with(&["--memory-limit=512MiB"]);
     server.send_lines(&lines(10_000));
@@ -97,7 +96,6 @@ fn a_query_that_asks_for_gigabytes_is_refused_with_the_name_of_the_limit() {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn steps_that_repeat_a_long_value_are_refused_or_paged_before_they_copy_it() {
     let server = Server::start_with(&["--memory-limit=512MiB"]);
     server.send_lines(&lines(10_000));

@@ -42,7 +42,6 @@ pub(crate) fn on_terminal(server: &Server, columns: usize, arguments: &str) -> S
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn a_record_fits_the_terminal_and_its_stack_trace_has_lines() {
     let server = server();
     for columns in WIDTHS {
@@ -58,7 +57,6 @@ fn a_record_fits_the_terminal_and_its_stack_trace_has_lines() {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn a_request_is_shown_around_its_hit() {
     let server = server();
     for columns in WIDTHS {

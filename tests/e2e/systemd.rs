@@ -10,17 +10,15 @@ use std::time::Duration;
 use seccompiler::{BpfProgram, apply_filter, compile_from_json};
 use serde_json::json;
 
-use crate::harness::{Process, Server, needle, repository};
+use crate::harness::{FREE_PORTS, Process, Server, needle, repository};
 
 fn unit() -> String {
     std::fs::read_to_string(repository().join("deploy/systemd/needle.service")).unwrap()
 }
 
 fn serve(data: &tempfile::TempDir) -> Command {
-    let any = "127.0.0.1:0";
-    let mut command =
-        needle(&["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
-    command.arg(data.path());
+    let mut command = needle(&["serve", "--data"]);
+    command.arg(data.path()).args(FREE_PORTS);
     command
 }
 
@@ -88,7 +86,6 @@ fn spawn_filtered(mut command: Command, filter: BpfProgram) -> Process {
 }
 
 #[test]
-#[ignore = "needs systemd"]
 fn the_server_only_needs_the_system_calls_of_its_unit() {
     let mut allowed = allowed_calls().expect("systemd-analyze lists the calls of each group");
     // If it runs as root, unlike the service, SQLite changes the owner of its files to that of the

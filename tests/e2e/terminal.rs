@@ -91,7 +91,6 @@ fn with_records() -> Server {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn lines_fit_into_the_terminal() {
     let server = with_records();
     for columns in WIDTHS {
@@ -115,7 +114,6 @@ fn lines_fit_into_the_terminal() {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn records_are_shown_for_reading() {
     let server = with_records();
     let text = screen(&server, 120, "grep declined");
@@ -129,7 +127,6 @@ fn records_are_shown_for_reading() {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn journeys_link_to_their_page() {
     let server = with_records();
     let link = format!("\u{1b}]8;;{}/journey/{REQUEST}\u{1b}\\", server.url());
@@ -143,7 +140,6 @@ fn journeys_link_to_their_page() {
 }
 
 #[test]
-#[ignore = "needs util-linux"]
 fn long_output_goes_through_the_pager() {
     let server = Server::start();
     let lines: Vec<_> =

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::harness::{Process, Server, needle, poll, repository, run, say, stdout_of};
+use crate::harness::{FREE_PORTS, Process, Server, needle, poll, repository, run, say, stdout_of};
 
 /// Runs a script of `web/ui` with these variables. The script itself ends after a few minutes
 /// at the latest.
@@ -107,14 +107,12 @@ fn the_journeys_of_a_real_application_are_read_and_saved() {
 
 /// Starts `needle demo`, and returns it with its URL.
 fn start_demo() -> (Process, String) {
-    let any_port = "127.0.0.1:0";
-    let arguments = ["demo", "--http", any_port, "--otlp-http", any_port, "--otlp-grpc", any_port];
-    let demo = Process::spawn(&mut needle(&arguments));
+    let demo = Process::spawn(needle(&["demo"]).args(FREE_PORTS));
     poll("the introduction on stdout", || {
         assert!(!demo.has_ended(), "{}\n{}", demo.stdout(), demo.stderr());
         demo.stdout().contains("Ctrl-C").then_some(())
     });
-    let url = format!("http://{}", demo.address("http"));
+    let url = demo.url();
     (demo, url)
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Process, StopOnDrop, let_pass, poll, request, try_get, try_post};
 use crate::oracle::Verdict;
-use crate::program::{Life, Tally, live, mounted, start, url};
+use crate::program::{Life, Tally, live, mounted, start};
 use crate::random::Random;
 use crate::volume::{Fault, Operation, Trap, errno};
 
@@ -76,7 +76,7 @@ fn fail_once(life: &mut Life<'_>, process: &mut Process) {
     });
     life.mounted.volume().traps.clear();
     assert!(!process.has_ended(), "an error of the disk ended the program:\n{}", process.stderr());
-    let readiness = readiness(&url(process));
+    let readiness = readiness(&process.url());
     if readiness.contains("restart needle") {
         let with_cut = life.random.happens(0.5);
         life.end(process, with_cut);
@@ -90,12 +90,11 @@ fn readiness(url: &str) -> String {
 
 /// Fault 30: after a failed sync, the server acknowledges nothing until it is restarted.
 #[test]
-#[ignore = "needs FUSE"]
 fn after_a_failed_sync_the_server_rejects_records_until_a_restart() {
     let mounted = mounted();
     let settings = settings("");
     let process = start(&mounted.data(), settings.path(), |_| {}).unwrap();
-    assert_eq!(send(&url(&process), 1), 200);
+    assert_eq!(send(&process.url(), 1), 200);
     mounted.volume().traps = vec![Trap {
         operation: Some(Operation::Sync),
         path: "/wal/",
@@ -103,23 +102,22 @@ fn after_a_failed_sync_the_server_rejects_records_until_a_restart() {
         skipped: 0,
         times: 1,
     }];
-    assert_eq!(send(&url(&process), 2), 503, "its sync failed");
-    assert_eq!(send(&url(&process), 3), 503, "a later successful sync does not matter");
-    let readiness = try_get(&format!("{}/readyz", url(&process)), &[]).unwrap();
+    assert_eq!(send(&process.url(), 2), 503, "its sync failed");
+    assert_eq!(send(&process.url(), 3), 503, "a later successful sync does not matter");
+    let readiness = try_get(&format!("{}/readyz", process.url()), &[]).unwrap();
     assert_eq!(readiness.status, 503);
     assert!(readiness.text().contains("restart needle"), "{}", readiness.text());
-    assert!(found(&url(&process)).contains(&1), "stored records can be read");
+    assert!(found(&process.url()).contains(&1), "stored records can be read");
     drop(process);
     let process = start(&mounted.data(), settings.path(), |_| {}).unwrap();
     for number in [2, 3] {
-        assert_eq!(send(&url(&process), number), 200, "rejected records can be sent again");
+        assert_eq!(send(&process.url(), number), 200, "rejected records can be sent again");
     }
-    assert_eq!(found(&url(&process)), [1, 2, 3]);
+    assert_eq!(found(&process.url()), [1, 2, 3]);
 }
 
 /// Fault 32.
 #[test]
-#[ignore = "needs FUSE"]
 fn short_and_interrupted_writes_are_completed() {
     let mounted = mounted();
     let settings = settings("");
@@ -129,20 +127,19 @@ fn short_and_interrupted_writes_are_completed() {
     {
         mounted.volume().traps =
             vec![Trap { operation: Some(Operation::Write), path: "", fault, skipped: 0, times: 3 }];
-        assert_eq!(send(&url(&process), number as u64), 200, "{fault:?}");
+        assert_eq!(send(&process.url(), number as u64), 200, "{fault:?}");
         assert_eq!(
-            try_post(&format!("{}/api/v1/admin/flush", url(&process)), &[], b"").unwrap().status,
+            try_post(&format!("{}/api/v1/admin/flush", process.url()), &[], b"").unwrap().status,
             200
         );
         assert_eq!(mounted.volume().traps[0].times, 0, "{fault:?} happened");
     }
-    assert_eq!(found(&url(&process)), [0, 1, 2]);
+    assert_eq!(found(&process.url()), [0, 1, 2]);
 }
 
 /// Fault 31: requests wait for the disk. If too many are waiting, further ones are rejected with a
 /// retry hint. No record is lost, and the server continues without a restart.
 #[test]
-#[ignore = "needs FUSE"]
 fn the_server_waits_for_a_stalled_disk_with_bounded_memory() {
     let mounted = mounted();
     // In a long run, the disk stalls for as long as real ones do.
@@ -154,7 +151,7 @@ fn the_server_waits_for_a_stalled_disk_with_bounded_memory() {
         });
     let settings = settings("[storage]\nflush_bytes = 100000\nmemtable_bytes_max = 300000\n");
     let process = start(&mounted.data(), settings.path(), |_| {}).unwrap();
-    assert_eq!(send(&url(&process), 0), 200);
+    assert_eq!(send(&process.url(), 0), 200);
     let before = resident_bytes(&process);
     mounted.volume().traps = vec![Trap {
         operation: Some(Operation::Sync),
@@ -164,7 +161,7 @@ fn the_server_waits_for_a_stalled_disk_with_bounded_memory() {
         times: 1,
     }];
     let (accepted, pushed_back, most) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
-    let (is_over, address) = (AtomicBool::new(false), url(&process));
+    let (is_over, address) = (AtomicBool::new(false), process.url());
     std::thread::scope(|scope| {
         for sender in 1..=64_u64 {
             let (accepted, pushed_back, is_over, address) =
@@ -214,7 +211,6 @@ fn the_server_waits_for_a_stalled_disk_with_bounded_memory() {
 /// Faults 25 to 28, on a file system that is really full: records are rejected with a retry hint,
 /// queries succeed, expired records free space, and the server continues without a restart.
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_full_disk_rejects_records_answers_queries_and_frees_space() {
     let disk = Tmpfs::of("size=9m");
     let settings = settings(
@@ -230,7 +226,7 @@ logs = \"40s\"
 ",
     );
     let process = start(&disk.data(), settings.path(), |_| {}).unwrap();
-    let address = url(&process);
+    let address = process.url();
     let (mut sent, mut refusal, mut said) = (0_u64, None, String::new());
     poll("a full disk", || {
         let answer = post(&address, &incompressible(sent));
@@ -263,15 +259,14 @@ logs = \"40s\"
 }
 
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_confirmed_retention_frees_a_full_disk_without_a_trusted_clock() {
     let disk = Tmpfs::of("size=9m");
     let storage = "[storage]\nwal_segment_bytes = 700000\ndisk_reserve_bytes = 500000";
     let process = start(&disk.data(), settings(storage).path(), |_| {}).unwrap();
     for batch in 0..4 {
-        post(&url(&process), &incompressible(batch)).expect(200);
+        post(&process.url(), &incompressible(batch)).expect(200);
     }
-    request("POST", &format!("{}/api/v1/admin/flush", url(&process))).expect(200);
+    request("POST", &format!("{}/api/v1/admin/flush", process.url())).expect(200);
     drop(process);
 
     // The records must be older than the retention.
@@ -280,7 +275,7 @@ fn a_confirmed_retention_frees_a_full_disk_without_a_trusted_clock() {
     let process = start(&disk.data(), shorter.path(), |_| {}).unwrap();
     std::fs::write(disk.path().join("filler"), vec![0; 9 << 20]).unwrap_err();
 
-    let route = format!("{}/api/v1/admin/retention", url(&process));
+    let route = format!("{}/api/v1/admin/retention", process.url());
     let preview = request("GET", &route).expect(200);
     let confirmation = format!("{route}?change={}", preview["change"].as_str().unwrap());
     assert_eq!(request("POST", &confirmation).expect(200)["matched"], 2_000);
@@ -311,9 +306,9 @@ impl FullDisk {
                 line["request_id"] = json!(format!("order-000{batch}"));
                 format!("{line}\n")
             }));
-            post(&url(&process), &lines).expect(200);
+            post(&process.url(), &lines).expect(200);
         }
-        request("POST", &format!("{}/api/v1/admin/flush?merge=true", url(&process))).expect(200);
+        request("POST", &format!("{}/api/v1/admin/flush?merge=true", process.url())).expect(200);
         FullDisk { process, disk }
     }
 
@@ -332,7 +327,7 @@ impl FullDisk {
     }
 
     fn call(&self, method: &str, route: &str) -> Value {
-        request(method, &format!("{}/api/v1/{route}", url(&self.process))).expect(200)
+        request(method, &format!("{}/api/v1/{route}", self.process.url())).expect(200)
     }
 
     fn count(&self, service: &str) -> Value {
@@ -341,12 +336,11 @@ impl FullDisk {
 
     fn wait_for_room(&self, batch: u64) {
         let lines = incompressible(batch);
-        poll("room", || (post(&url(&self.process), &lines).status == 200).then_some(()));
+        poll("room", || (post(&self.process.url(), &lines).status == 200).then_some(()));
     }
 }
 
 #[test]
-#[ignore = "needs tmpfs"]
 fn deletions_free_a_disk_that_another_program_has_filled() {
     let mut full = FullDisk::with_one_shard();
 
@@ -365,7 +359,6 @@ fn deletions_free_a_disk_that_another_program_has_filled() {
 }
 
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_crash_during_a_purge_of_a_full_disk_loses_neither_records_nor_the_reserve() {
     let mut full = FullDisk::with_one_shard();
     full.call("DELETE", "records?q=service:none");
@@ -384,12 +377,11 @@ fn a_crash_during_a_purge_of_a_full_disk_loses_neither_records_nor_the_reserve()
 }
 
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_deletion_makes_room_after_senders_have_filled_the_log() {
     let mut full = FullDisk::with_one_shard();
     full.fill();
     let is_accepted =
-        |batch: &u64| post(&url(&full.process), &incompressible(*batch)).status == 200;
+        |batch: &u64| post(&full.process.url(), &incompressible(*batch)).status == 200;
     let accepted = (100..).take_while(is_accepted).count() as u64;
 
     assert_eq!(full.call("DELETE", "records?q=service:filler")["deleted"], 500 * accepted);
@@ -399,14 +391,13 @@ fn a_deletion_makes_room_after_senders_have_filled_the_log() {
 }
 
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_confirmed_retention_rewrites_the_only_shard_of_a_full_disk() {
     let mut full = FullDisk::with_one_shard();
     full.call("DELETE", "records?id=order-00015");
     full.call("POST", "admin/flush?merge=true");
     full.restart("retention = '7d'");
     full.fill();
-    assert_eq!(post(&url(&full.process), &incompressible(100)).status, 503);
+    assert_eq!(post(&full.process.url(), &incompressible(100)).status, 503);
 
     let change = full.call("GET", "admin/retention")["change"].take();
     let route = format!("admin/retention?change={}", change.as_str().unwrap());
@@ -417,7 +408,6 @@ fn a_confirmed_retention_rewrites_the_only_shard_of_a_full_disk() {
 
 /// Fault 35: a file system on which no more files can be created.
 #[test]
-#[ignore = "needs tmpfs"]
 fn a_disk_without_free_inodes_rejects_records_until_files_are_removed() {
     let disk = Tmpfs::of("size=64m,nr_inodes=24");
     std::fs::write(disk.path().join("filler"), "").unwrap();
@@ -426,7 +416,7 @@ fn a_disk_without_free_inodes_rejects_records_until_files_are_removed() {
          wal_segment_bytes = 100000\nmerge_rows_max = 1\n",
     );
     let process = start(&disk.data(), settings.path(), |_| {}).unwrap();
-    let address = url(&process);
+    let address = process.url();
     let (mut sent, mut number) = (Vec::new(), 0);
     poll("a file that could not be made", || {
         match send(&address, number) {

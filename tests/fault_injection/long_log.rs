@@ -2,8 +2,8 @@
 //! the time until it accepts records, and until all records can be found. The log is written
 //! according to `docs/internals/file-format.md`.
 //!
-//! `make bench-replay LOG_MB=1000` uses a long log, and with `REPLAY=0` it stops as soon as records
-//! are accepted. In `make test`, the log is short.
+//! `make bench IN=replay LOG_MB=1000` uses a long log, and with `REPLAY=0` it stops as soon as
+//! records are accepted. In `make test`, the log is short.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use serde_json::json;
 
-use crate::harness::{Process, needle, poll, try_get, try_post};
+use crate::harness::{poll, try_get, try_post};
 use crate::random::Random;
 use crate::senders::wait_replayed;
 
@@ -106,21 +106,16 @@ fn count(url: &str) -> (u64, String) {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn with_a_long_log_the_server_accepts_records_immediately_and_reports_what_is_missing() {
     let bytes = crate::number("LOG_MB").unwrap_or(3) * 1_000_000;
     let data = tempfile::tempdir().unwrap();
     let records = write_log(data.path(), bytes);
-    let any = "127.0.0.1:0";
-    let mut command =
-        needle(&["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
     let settings = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(settings.path(), "[storage]\nblocking_replay_bytes_max = 0\n").unwrap();
     let begun = Instant::now();
-    let process = Process::spawn(command.arg(data.path()).arg("--config").arg(settings.path()));
-    process.wait_for("ready");
+    let process = crate::program::start(data.path(), settings.path(), |_| {}).unwrap();
     let (ready_seconds, ready_cpu) = (begun.elapsed().as_secs_f64(), process.cpu_seconds());
-    let url = crate::program::url(&process);
+    let url = process.url();
     let line = |text: &str| {
         json!({"time": 1_790_000_000_000_u64, "service": "new", "msg": text}).to_string()
     };

@@ -1,7 +1,7 @@
 //! Runs the program on a file system that kills it, loses unsynced data, is full, fails or is slow.
 //! Afterwards, all acknowledged records must be stored once and unchanged.
 //!
-//! `make fault-injection FAULTS=500 SEED=1 DURATION=600` starts a long run. The tests mount file
+//! `make soak IN=fault_injection FAULTS=500` starts a long run. The tests mount file
 //! systems, which requires root.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
@@ -84,7 +84,6 @@ fn say(what: &str, seed: u64, begun: Instant, (verdict, tally): &(Verdict, Tally
 }
 
 #[test]
-#[ignore = "needs FUSE"]
 fn a_kill_at_any_point_loses_and_duplicates_nothing() {
     let (kills, seed, begun) =
         (number("FAULTS").unwrap_or(KILLS_SHORT), number("SEED").unwrap_or(1), Instant::now());
@@ -96,7 +95,6 @@ fn a_kill_at_any_point_loses_and_duplicates_nothing() {
 }
 
 #[test]
-#[ignore = "needs FUSE"]
 fn a_power_cut_at_any_point_loses_and_duplicates_nothing() {
     let (kills, seed, begun) =
         (number("FAULTS").unwrap_or(KILLS_SHORT), number("SEED").unwrap_or(1), Instant::now());
@@ -109,7 +107,6 @@ fn a_power_cut_at_any_point_loses_and_duplicates_nothing() {
 /// Fault 14: the program is killed ten times in a row during its start, and then starts
 /// successfully.
 #[test]
-#[ignore = "needs FUSE"]
 fn the_program_recovers_from_kills_during_its_start() {
     let (kills, seed, begun) =
         (number("FAULTS").unwrap_or(10), number("SEED").unwrap_or(1), Instant::now());
@@ -132,7 +129,6 @@ fn the_program_recovers_from_kills_during_its_start() {
 /// Uses a file system that ignores syncs, and checks that the tests detect the lost records. They
 /// would also detect a program that does not sync.
 #[test]
-#[ignore = "needs FUSE"]
 fn an_intentional_bug_is_detected() {
     let (verdict, _) = kill_at_points(3, 60, true, true, deadline());
     println!("syncs are ignored: {verdict}");
@@ -142,9 +138,8 @@ fn an_intentional_bug_is_detected() {
 /// Causes errors of all types in all types of files. Acknowledged records must be stored, and the
 /// program must continue to run.
 #[test]
-#[ignore = "needs soak and FUSE"]
 fn errors_of_the_file_system_lose_and_duplicate_nothing() {
-    let errors = rounds("FAULTS", 20);
+    let errors = rounds("FAULTS", 5);
     let seed = number("SEED").unwrap_or(1);
     let begun = Instant::now();
     let (verdict, tally, errors) = errors::fail_at_random(seed, errors, deadline());

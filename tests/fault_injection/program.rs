@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use crate::fuse::Mounted;
-use crate::harness::{Process, for_each_page_at, needle, poll, try_get, try_post};
+use crate::harness::{FREE_PORTS, Process, for_each_page_at, needle, poll, try_get, try_post};
 use crate::oracle::{Oracle, Verdict};
 use crate::random::Random;
 use crate::senders::{GoneOnDrop, Round, found_record, wait_replayed};
@@ -33,20 +33,10 @@ pub(crate) fn start(
     settings: &Path,
     before: impl FnOnce(&Process),
 ) -> Option<Process> {
-    let any = "127.0.0.1:0";
-    let mut command =
-        needle(&["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
-    let process = Process::spawn(command.arg(data).arg("--config").arg(settings));
+    let mut command = needle(&["serve", "--data"]);
+    let process = Process::spawn(command.arg(data).arg("--config").arg(settings).args(FREE_PORTS));
     before(&process);
-    let is_ready = poll("a start, or its end", || {
-        let is_ready = process.stderr().lines().any(|line| line == "ready");
-        (is_ready || process.has_ended()).then_some(is_ready)
-    });
-    is_ready.then_some(process)
-}
-
-pub(crate) fn url(process: &Process) -> String {
-    format!("http://{}", process.address("http"))
+    process.becomes_ready().then_some(process)
 }
 
 /// A volume with the program, and the results of all requests.
@@ -72,7 +62,7 @@ impl<'a> Life<'a> {
     /// Starts the program, and tells its address to the clients.
     pub(crate) fn start(&mut self) -> Process {
         let process = self.try_start().expect("a start without a fault");
-        self.round.address.set(Some(url(&process)));
+        self.round.address.set(Some(process.url()));
         process
     }
 
@@ -93,7 +83,7 @@ impl<'a> Life<'a> {
         let started = self.try_start();
         let is_started = started.is_some();
         if let Some(started) = started {
-            self.round.address.set(Some(url(&started)));
+            self.round.address.set(Some(started.url()));
             *process = started;
         }
         is_started
@@ -180,8 +170,8 @@ pub(crate) fn live(
     });
     let verdict = match ignores_syncs {
         true if process.has_ended() => oracle.judge(std::iter::empty()),
-        true => judge_what_is_there(&oracle, &url(&process)),
-        false => judge(&oracle, &url(&process)),
+        true => judge_what_is_there(&oracle, &process.url()),
+        false => judge(&oracle, &process.url()),
     };
     assert!(life.mounted.volume().bytes() > 0);
     (

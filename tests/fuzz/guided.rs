@@ -1,6 +1,6 @@
 //! Runs a target with libFuzzer, which keeps inputs that reach new code. `FUZZ_TARGET` is the name
-//! of the target. Its seeds and words are written to the folder `FUZZ_SEEDS` first. `make fuzz`
-//! sets both. With `FUZZ_LIST`, it only prints the names of all targets.
+//! of the target. Its seeds and words are written to the folder `FUZZ_SEEDS` first. `make soak
+//! IN=libfuzzer` sets both. With `FUZZ_LIST`, it only prints the names of all targets.
 #![no_main]
 #![allow(clippy::unwrap_used, clippy::print_stderr, clippy::print_stdout)]
 

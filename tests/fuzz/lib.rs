@@ -2,9 +2,9 @@
 //! the disk, from users, and for their terminals.
 //!
 //! A target is a function that reads bytes and panics if something is wrong. A seeded mutator runs
-//! the targets in `make test` and `make soak` (`tests.rs`). libFuzzer runs them in `make fuzz`
-//! (`guided.rs`), where it measures which code an input reaches. Each bug that is found gets a
-//! regression test in the fixed crate.
+//! the targets in `make test` and `make soak` (`tests.rs`). libFuzzer runs them in `make soak
+//! IN=libfuzzer` (`guided.rs`), where it measures which code an input reaches. Each bug that is
+//! found gets a regression test in the fixed crate.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
 mod examples;

@@ -93,7 +93,7 @@ impl Drop for Watchdog {
     }
 }
 
-/// Writes an input to a file for `make fuzz INPUT=`, and returns its path.
+/// Writes an input to a file for `make soak IN=libfuzzer INPUT=`, and returns its path.
 pub fn keep(target: &str, input: &[u8]) -> PathBuf {
     let path =
         std::env::temp_dir().join(format!("needle-fuzz-{target}-{:08x}", crc32fast::hash(input)));

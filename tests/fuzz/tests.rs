@@ -1,4 +1,4 @@
-//! Runs every target with the seeded mutator. `make fuzz` runs them with libFuzzer.
+//! Runs every target with the seeded mutator. `make soak IN=libfuzzer` runs them with libFuzzer.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
 use std::time::Duration;
@@ -9,7 +9,7 @@ use needle_test_support::campaign::number;
 use needle_test_support::public_data;
 
 /// The most inputs that a target gets in `make test`, after its seeds.
-const SHORT_RUNS: u64 = 1_000;
+const SHORT_RUNS: u64 = 300;
 
 /// The targets run one after the other, because they use the same allocation counter.
 #[test]

@@ -1,8 +1,7 @@
 //! Simulates power cuts and disk errors for the storage crate. After each fault, all acknowledged
 //! records must be stored once and unchanged, and no batch may be stored partially.
 //!
-//! `make power-loss CUTS=10000 SEED=1 DURATION=600` starts a long run. `make soak` runs the random
-//! faults, and `make test` the others.
+//! `make soak IN=power_loss CUTS=10000` starts a long run.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod disk;
@@ -13,13 +12,15 @@ use std::time::{Duration, Instant};
 
 use disk::{Fault, IgnoredSyncs};
 use lifecycle::{Bug, Ends, Life};
-use needle_test_support::campaign::{deadline, number, rounds};
+use needle_test_support::campaign::{deadline, number, rounds, short_or_long};
 use needle_test_support::{oracle, random, unsynced};
 use oracle::Verdict;
 use random::Random;
 use tokio::runtime::Runtime;
 
-const CUTS_SHORT: u64 = 60;
+const CUTS_SHORT: u64 = 6;
+/// Number of failing disks in a short run.
+const DISKS_SHORT: u64 = 8;
 const STEPS: usize = 25;
 /// The run ends after this many errors.
 const COMPLAINTS_MAX: usize = 5;
@@ -89,7 +90,6 @@ fn cut_at_random(seed: u64, cuts: u64, bug: Bug, until: Instant) -> Tally {
 }
 
 #[test]
-#[ignore = "needs soak"]
 fn power_cuts_lose_and_duplicate_nothing() {
     let cuts = rounds("CUTS", CUTS_SHORT);
     let seed = number("SEED").unwrap_or(1);
@@ -107,6 +107,11 @@ fn power_cuts_lose_and_duplicate_nothing() {
     assert!(tally.verdict.audited > tally.cuts, "there was little to lose");
 }
 
+/// The number of operations between two tested cuts. With `CUTS`, each operation is tested.
+fn cut_distance(operations: u64) -> u64 {
+    if number("CUTS").is_some() { 1 } else { operations.div_ceil(short_or_long(12, 30)) }
+}
+
 /// Repeats the same operations with a power cut at each of them.
 #[test]
 fn a_power_cut_at_any_operation_loses_and_duplicates_nothing() {
@@ -115,8 +120,7 @@ fn a_power_cut_at_any_operation_loses_and_duplicates_nothing() {
     let mut whole = Life::new(seed, 7, Bug::default());
     runtime.block_on(whole.live(STEPS)).unwrap();
     let operations = whole.operations();
-    // A long run tests every operation.
-    let step = if number("CUTS").is_some() { 1 } else { operations.div_ceil(30) };
+    let step = cut_distance(operations);
     for at in (1..=operations).step_by(step as usize) {
         let mut life = Life::new(seed, 7, Bug::default());
         _ = runtime.block_on(life.live_with(at, Fault::Cut, STEPS));
@@ -145,7 +149,7 @@ fn a_power_cut_at_any_operation_of_a_replay_loses_and_duplicates_nothing() {
     let before = whole.operations();
     runtime.block_on(whole.live(STEPS)).unwrap();
     let operations = whole.operations() - before;
-    let step = if number("CUTS").is_some() { 1 } else { operations.div_ceil(30) };
+    let step = cut_distance(operations);
     for at in (1..=operations).step_by(step as usize) {
         let mut life = Life::replaying_behind(seed, 9);
         runtime.block_on(life.live(STEPS)).unwrap();
@@ -167,9 +171,9 @@ fn a_power_cut_at_any_operation_of_a_replay_loses_and_duplicates_nothing() {
 
 /// While the disk is full or after a single error, only the current requests fail.
 #[test]
-#[ignore = "needs soak"]
 fn errors_of_the_disk_lose_and_duplicate_nothing() {
-    let (lives, seed) = (number("CUTS").map_or(30, |cuts| cuts / 4), number("SEED").unwrap_or(1));
+    let lives = number("CUTS").map_or(short_or_long(DISKS_SHORT, 30), |cuts| cuts / 4);
+    let seed = number("SEED").unwrap_or(1);
     let (runtime, mut tally) = (runtime(), Tally::default());
     for number in 0..lives {
         let mut life = Life::new(seed, 1_000_000 + number, Bug::default());
@@ -208,9 +212,9 @@ fn errors_of_the_disk_lose_and_duplicate_nothing() {
 /// On a copy-on-write file system, any operation can fail because the disk is full, even in
 /// preallocated space.
 #[test]
-#[ignore = "needs soak"]
 fn after_the_disk_was_full_records_are_accepted_without_a_restart() {
-    let (lives, seed) = (number("CUTS").map_or(60, |cuts| cuts / 4), number("SEED").unwrap_or(1));
+    let lives = number("CUTS").map_or(short_or_long(DISKS_SHORT, 60), |cuts| cuts / 4);
+    let seed = number("SEED").unwrap_or(1);
     let (runtime, mut tally) = (runtime(), Tally::default());
     for number in 0..lives {
         let mut life = Life::new(seed, 2_000_000 + number, Bug::default());

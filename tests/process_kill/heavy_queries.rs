@@ -132,7 +132,7 @@ impl Client {
 }
 
 #[test]
-#[ignore = "needs soak and cgroups"]
+#[ignore = "needs soak"]
 fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
     let number = |name| std::env::var(name).ok().and_then(|it| it.parse().ok()).unwrap_or(120);
     let cage = Cage::with_limit("heavy", LIMIT_BYTES);
@@ -143,7 +143,7 @@ fn heavy_queries_neither_end_the_server_nor_stop_a_sender_or_another_tenant() {
         format!("Bearer {}", stdout_of(&run(command.arg(data.path()))).trim())
     });
     let server = serve(Some(&cage), &data);
-    let url = format!("http://{}", server.address("http"));
+    let url = server.url();
     let [busy, other] = tokens.map(|authorization| Client { url: url.clone(), authorization });
     for first in (0..RECORDS).step_by(RECORDS_OF_A_BODY as usize) {
         poll("room for records", || (busy.send(first, RECORDS_OF_A_BODY) == 200).then_some(()));

@@ -2,7 +2,7 @@
 //! the kernel kill it for lack of memory. Afterwards, all acknowledged records must be stored once
 //! and unchanged.
 //!
-//! `make process-kill KILLS=1000 SEED=1 DURATION=600` starts a long run. `make soak` runs it, too.
+//! `make soak IN=process_kill KILLS=1000` starts a long run.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod heavy_queries;
@@ -19,12 +19,12 @@ use oracle::{Oracle, Verdict};
 use random::Random;
 use senders::{GoneOnDrop, Round, found_record, wait_replayed};
 
-const KILLS_SHORT: u64 = 8;
+const KILLS_SHORT: u64 = 5;
 /// Number of kills on one data folder. Then all records are read.
 const KILLS_OF_A_FOLDER: u64 = 20;
 const SENDERS: u64 = 3;
 /// Number of kills for lack of memory. In a long run, they are a tenth of the others.
-const STARVED_SHORT: u64 = 4;
+const STARVED_SHORT: u64 = 2;
 const STARVED_SHARE: u64 = 10;
 
 /// With these settings, there are so many flushes, merges and new log files that kills interrupt
@@ -113,14 +113,12 @@ fn campaign(what: &str, kills_short: u64, share: u64, kill: impl Fn(&mut Server)
 }
 
 #[test]
-#[ignore = "needs soak"]
 fn kills_lose_and_duplicate_nothing() {
     campaign("kills", KILLS_SHORT, 1, Server::kill);
 }
 
 /// Fault 17.
 #[test]
-#[ignore = "needs soak and cgroups"]
 fn kills_for_lack_of_memory_lose_and_duplicate_nothing() {
     let cage = Cage::new("kills");
     campaign("kills for lack of memory", STARVED_SHORT, STARVED_SHARE, |server| {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::harness::{Process, StopOnDrop, poll, post, program, try_get, try_post};
+use crate::harness::{FREE_PORTS, Process, StopOnDrop, post, program, try_get, try_post};
 use crate::memory_limit::Cage;
 use crate::senders::wait_replayed;
 
@@ -21,15 +21,13 @@ const SENDERS: u64 = 8;
 
 /// Starts a server, in the control group of `cage` if there is one.
 fn spawn(cage: Option<&Cage>, data: &TempDir) -> Process {
-    let any = "127.0.0.1:0";
     let mut command = cage.map_or_else(|| Command::new(program()), |cage| cage.command(program()));
-    command.args(["serve", "--otlp-grpc", any, "--otlp-http", any, "--http", any, "--data"]);
-    Process::spawn(command.arg(data.path()))
+    Process::spawn(command.args(["serve", "--data"]).arg(data.path()).args(FREE_PORTS))
 }
 
 pub(crate) fn serve(cage: Option<&Cage>, data: &TempDir) -> Process {
     let process = spawn(cage, data);
-    process.wait_for("ready");
+    process.wait_until_ready();
     process
 }
 
@@ -72,12 +70,11 @@ fn send_queries(url: &str, stop: &AtomicBool) {
 }
 
 #[test]
-#[ignore = "needs cgroups"]
 fn a_container_with_256_mb_is_sufficient() {
     let cage = Cage::with_limit("small", LIMIT_BYTES);
     let data = tempfile::tempdir().unwrap();
     let mut server = serve(Some(&cage), &data);
-    let url = format!("http://{}", server.address("http"));
+    let url = server.url();
     let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);
@@ -91,7 +88,7 @@ fn a_container_with_256_mb_is_sufficient() {
     server.kill();
 
     let server = serve(Some(&cage), &data);
-    let url = format!("http://{}", server.address("http"));
+    let url = server.url();
     wait_replayed(&url);
     post(&format!("{url}/api/v1/admin/flush?merge=true"), &[], b"").expect(200);
     let count = try_get(&format!("{url}/api/v1/count"), &[("q", "room")]).unwrap().expect(200);
@@ -110,29 +107,29 @@ fn large_body() -> String {
 }
 
 fn count(server: &Process) -> serde_json::Value {
-    let url = format!("http://{}/api/v1/count", server.address("http"));
+    let url = format!("{}/api/v1/count", server.url());
     try_get(&url, &[("q", "paid")]).unwrap().expect(200)["count"].clone()
 }
 
 #[test]
-#[ignore = "needs cgroups"]
 fn a_request_that_needs_more_memory_than_there_is_does_not_end_every_start() {
     let cage = Cage::with_limit("large", LARGE_LIMIT_BYTES);
     let data = tempfile::tempdir().unwrap();
     let mut server = serve(None, &data);
-    let url = format!("http://{}/api/v1/logs", server.address("http"));
+    let url = format!("{}/api/v1/logs", server.url());
     let headers = [("content-type", "application/x-ndjson")];
     post(&url, &headers, large_body().as_bytes()).expect(200);
     server.kill();
 
     let mut killed = 0;
     let server = loop {
+        // Cached pages of the log count for their first reader. Just below its limit, the server
+        // would evict and read its own pages for minutes before the kernel kills it.
+        for file in data.path().join("_needle/wal").read_dir().unwrap() {
+            std::fs::read(file.unwrap().path()).unwrap();
+        }
         let mut server = spawn(Some(&cage), &data);
-        let is_ready = poll("a ready server or its end", || {
-            let is_ready = server.stderr().lines().any(|line| line == "ready");
-            (is_ready || server.has_ended()).then_some(is_ready)
-        });
-        if is_ready {
+        if server.becomes_ready() {
             break server;
         }
         assert_eq!(server.wait(), None, "the kernel killed it: {}", server.stderr());
@@ -140,19 +137,13 @@ fn a_request_that_needs_more_memory_than_there_is_does_not_end_every_start() {
         assert!(killed <= 2, "it starts after two kills: {}", server.stderr());
     };
     assert_eq!(killed, 2, "the request fits into the memory, so this tests nothing");
-    let readiness =
-        try_get(&format!("http://{}/readyz", server.address("http")), &[]).unwrap().expect(200);
+    let readiness = try_get(&format!("{}/readyz", server.url()), &[]).unwrap().expect(200);
     assert!(readiness["partial"][0].as_str().unwrap().contains("postponed"), "{readiness}");
-    post(
-        &format!("http://{}/api/v1/logs", server.address("http")),
-        &headers,
-        b"{\"message\":\"paid\"}",
-    )
-    .expect(200);
+    post(&format!("{}/api/v1/logs", server.url()), &headers, b"{\"message\":\"paid\"}").expect(200);
     assert_eq!(count(&server), 1);
     drop(server);
 
     let server = serve(None, &data);
-    wait_replayed(&format!("http://{}", server.address("http")));
+    wait_replayed(&server.url());
     assert_eq!(count(&server), LARGE_RECORDS + 1);
 }

@@ -22,7 +22,7 @@ enum Work {
 }
 
 #[test]
-#[ignore = "needs soak and cgroups"]
+#[ignore = "needs soak"]
 fn batches_boards_and_rules_each_have_a_cost() {
     let seconds = number("MINUTES").unwrap_or(60) * 60;
     let [batches, with_boards, with_rules] = std::thread::scope(|scope| {

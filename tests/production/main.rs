@@ -44,7 +44,7 @@ const TAILS: u64 = 2 * CHAIN_LENGTH;
 const LEVEL_MINUTES_MIN: u64 = 60;
 
 #[test]
-#[ignore = "needs soak and cgroups"]
+#[ignore = "needs soak"]
 fn an_hour_of_production_loses_nothing_and_stays_level() {
     let minutes = number("MINUTES").unwrap_or(60);
     let seconds = minutes * 60;

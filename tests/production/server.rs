@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use needle_test_support::harness::{self, Process};
+use needle_test_support::harness::{self, FREE_PORTS, Process};
 use needle_test_support::memory_limit::Cage;
 use tempfile::TempDir;
 
@@ -59,12 +59,7 @@ impl Installation {
     pub(crate) fn serve(&self, flags: &[&str]) -> Process {
         let mut command = self.cage.command(&self.program);
         command.current_dir(&self.folder).arg("serve").args(flags);
-        for listener in ["--http", "--otlp-http", "--otlp-grpc", "--forward"] {
-            command.args([listener, "127.0.0.1:0"]);
-        }
-        let process = Process::spawn(&mut command);
-        process.wait_for("ready");
-        process
+        Process::serve(command.args(FREE_PORTS).arg("--forward=127.0.0.1:0"))
     }
 
     /// Runs a command that must succeed, and returns its output.

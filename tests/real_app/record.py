@@ -1,6 +1,6 @@
 """Runs the application, and replaces the files in `recording` with what it exported.
 
-`make record-real-app` runs this script.
+`make record IN=real_app` runs this script.
 """
 
 import gzip

@@ -133,7 +133,7 @@ NEEDS = {
     "ip": for_interop(any_of("ip", "/sbin/ip"), "iproute2"),
     "debootstrap": for_interop(any_of("/usr/sbin/debootstrap"), "debootstrap"),
     "nspawn": for_interop(any_of("systemd-nspawn"), "systemd-container"),
-    # `make cross` does not start without these.
+    # `make interop IN=cross` does not start without these.
     "qemu": Need(any_of("qemu-aarch64"), package="qemu-user", goal="cross"),
     "glibc for Arm": Need(
         "ls /usr/aarch64-linux-gnu/lib/libc.so.6", package="libc6-arm64-cross", goal="cross"

@@ -2,9 +2,8 @@
 //! the stitched journeys tell that truth: every record in its journey, none in another's, every
 //! parent who called.
 //!
-//! `make stitch-accuracy SEED=1 REQUESTS=2000` prints the scores by kind of request; `SHOW=3` also
-//! draws the first journeys that are not as it was. Without these it is a short run, for `make
-//! test`.
+//! `make soak IN=stitch_accuracy REQUESTS=2000` prints the scores by kind of request. `SHOW=3` also
+//! draws the first journeys that differ from the truth.
 #![allow(clippy::unwrap_used)]
 
 mod campaign;

@@ -14,6 +14,11 @@ pub fn rounds(name: &str, default: u64) -> u64 {
     number(name).unwrap_or_else(|| number("DURATION").map_or(default, |_| u64::MAX))
 }
 
+/// Chooses between the size for `make test` and that for `make soak`, which sets `DURATION`.
+pub fn short_or_long<T>(short: T, long: T) -> T {
+    if number("DURATION").is_some() { long } else { short }
+}
+
 /// The time after which a campaign that begins now starts no further round: `DURATION` seconds.
 pub fn deadline() -> Instant {
     const YEAR_S: u64 = 365 * 86_400;

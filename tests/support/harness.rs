@@ -22,6 +22,10 @@ const POLL_PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Records on a page when all records are read.
 const PAGE_RECORDS: &str = "1000";
 
+/// The flags that put the default listeners of a server on free ports.
+pub const FREE_PORTS: [&str; 3] =
+    ["--http=127.0.0.1:0", "--otlp-http=127.0.0.1:0", "--otlp-grpc=127.0.0.1:0"];
+
 /// A running `needle serve`. When this is dropped, the process is killed and its folder removed.
 pub struct Server {
     process: Process,
@@ -36,25 +40,31 @@ impl Server {
 
     /// Starts with additional flags.
     pub fn start_with(flags: &[&str]) -> Server {
-        let data = tempfile::tempdir().unwrap();
-        let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        Server { process: Process::serve(data.path(), &flags), data, flags }
+        Server::start_on_with(tempfile::tempdir().unwrap(), flags)
     }
 
     /// Starts on an existing folder with additional flags.
     pub fn start_on_with(data: TempDir, flags: &[&str]) -> Server {
         let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        Server { process: Process::serve(data.path(), &flags), data, flags }
+        Server { process: Process::serve_folder(data.path(), &flags), data, flags }
     }
 
     /// Starts on an existing folder.
     pub fn start_on(data: TempDir) -> Server {
-        Server { process: Process::serve(data.path(), &[]), data, flags: Vec::new() }
+        Server::start_on_with(data, &[])
+    }
+
+    /// Starts a command that ends with `needle serve` and its flags, on free ports and on `data`.
+    pub fn start_by(command: &mut Command, data: TempDir) -> Server {
+        Server::started(
+            Process::spawn(command.args(FREE_PORTS).arg("--data").arg(data.path())),
+            data,
+        )
     }
 
     /// Wraps a server on `data` that was started in another way.
     pub fn started(process: Process, data: TempDir) -> Server {
-        process.wait_for("ready");
+        process.wait_until_ready();
         Server { process, data, flags: Vec::new() }
     }
 
@@ -76,7 +86,7 @@ impl Server {
 
     /// Restarts the program on the same folder.
     pub fn start_again(&mut self) {
-        self.process = Process::serve(self.data.path(), &self.flags);
+        self.process = Process::serve_folder(self.data.path(), &self.flags);
     }
 
     /// Restarts the program on the same folder with other flags.
@@ -95,7 +105,7 @@ impl Server {
 
     /// The base URL of the API and the UI.
     pub fn url(&self) -> String {
-        format!("http://{}", self.process.address("http"))
+        self.process.url()
     }
 
     /// The base URL of OTLP over HTTP.
@@ -224,17 +234,19 @@ pub struct Process {
 }
 
 impl Process {
-    fn serve(data: &Path, flags: &[String]) -> Process {
-        let mut command = needle(&["serve", "--data"]);
-        command.arg(data).args(flags);
-        for listener in ["--otlp-grpc", "--otlp-http", "--http"]
-            .into_iter()
-            .filter(|name| flags.iter().all(|flag| flag != name))
-        {
-            command.args([listener, "127.0.0.1:0"]);
-        }
-        let process = Process::spawn(&mut command);
-        process.wait_for("ready");
+    fn serve_folder(data: &Path, flags: &[String]) -> Process {
+        let is_default = |port: &&str| {
+            let name = port.split('=').next();
+            flags.iter().all(|flag| flag.split('=').next() != name)
+        };
+        let ports = FREE_PORTS.into_iter().filter(is_default);
+        Process::serve(needle(&["serve", "--data"]).arg(data).args(flags).args(ports))
+    }
+
+    /// Starts a server, and waits until it is ready.
+    pub fn serve(command: &mut Command) -> Process {
+        let process = Process::spawn(command);
+        process.wait_until_ready();
         process
     }
 
@@ -256,16 +268,20 @@ impl Process {
         poll(text, || self.stderr().contains(text).then_some(()));
     }
 
-    /// Waits for this line on stderr.
-    pub fn wait_for(&self, line: &str) {
-        poll(&format!("`{line}` on stderr"), || {
-            let stderr = self.stderr();
-            assert!(
-                !self.has_ended(),
-                "the program ended without the line `{line}`; its output was:\n{stderr}"
-            );
-            stderr.lines().any(|found| found == line).then_some(())
-        });
+    /// Whether the server has said that it is ready.
+    pub fn is_ready(&self) -> bool {
+        self.stderr().lines().any(|line| line == "ready")
+    }
+
+    /// Waits until the server is ready or has ended, and returns whether it is ready.
+    pub fn becomes_ready(&self) -> bool {
+        poll("a ready server", || (self.is_ready() || self.has_ended()).then_some(()));
+        self.is_ready()
+    }
+
+    /// Waits until the server is ready, and fails if it ends.
+    pub fn wait_until_ready(&self) {
+        assert!(self.becomes_ready(), "the server ended before it was ready:\n{}", self.stderr());
     }
 
     /// The output on stderr so far.
@@ -284,6 +300,11 @@ impl Process {
         let prefix = format!("listening on {name} ");
         let line = stderr.lines().find_map(|line| line.strip_prefix(&prefix));
         line.unwrap_or_else(|| panic!("no line `{prefix}ADDRESS` in:\n{stderr}")).to_owned()
+    }
+
+    /// The base URL of the API and the UI.
+    pub fn url(&self) -> String {
+        format!("http://{}", self.address("http"))
     }
 
     pub fn id(&self) -> u32 {
@@ -403,7 +424,7 @@ pub fn post(url: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
     try_post(url, headers, body).expect("an answer over HTTP")
 }
 
-/// The peak memory of the server in bytes. A test that calls this needs "Linux".
+/// The peak memory of the server in bytes. It needs Linux.
 pub fn memory_bytes_most(server: &Server) -> u64 {
     server.process().memory_bytes_most()
 }

@@ -312,7 +312,7 @@ fn an_ignored_test_is_found() {
         &["query/src/a.rs:2: #[ignore]"],
     );
     assert_violations(ignored_tests, &[("query/src/a.rs", "#[test]\nfn f() { ignore() }")], &[]);
-    let with_need = "#[test]\n#[ignore = \"needs FUSE\"]\nfn f() {}";
+    let with_need = "#[test]\n#[ignore = \"needs soak\"]\nfn f() {}";
     assert_violations(ignored_tests, &[("query/src/a.rs", with_need)], &[]);
 }
 

@@ -347,12 +347,16 @@ fn crate_readmes(repository: &Repository) -> Vec<String> {
         .collect()
 }
 
-/// `tests/runner` runs a test with `#[ignore = "needs ..."]` wherever that need is met. Any other
-/// ignored test would never run.
+/// An ignored test runs in `make soak` or in `make interop`. A test that only needs a program or a
+/// right is not ignored, and a filter skips it where that is missing.
 fn ignored_tests(repository: &Repository) -> Vec<String> {
+    let needs = ["soak", "outside clients", "object stores", "public data", "a released program"];
+    let is_known = |line: &str| needs.iter().any(|need| line.contains(&format!("needs {need}\"")));
     rust_lines(repository)
-        .filter(|(_, line)| line.starts_with("#[ignore") && !line.contains("= \"needs "))
-        .map(|(place, _)| format!("{place}: #[ignore]: name a need of tests/runner/needs.py"))
+        .filter(|(_, line)| line.starts_with("#[ignore") && !is_known(line))
+        .map(|(place, _)| {
+            format!("{place}: #[ignore]: see docs/internals/testing.md#skipped-tests")
+        })
         .collect()
 }
 

@@ -206,8 +206,9 @@ fn assert_same(found: &str, expected: &str, case: &str) {
     assert!(found == expected, "{case}, {}\n{}\nnot\n{}", found[0], near(&found), near(&expected));
 }
 
-/// Returns whether retention has removed its first records. It may take a day for that.
-fn assert_reuse_changes_no_answer(seed: u64) -> bool {
+/// Compares the answers after these rounds. Returns whether retention has removed the first
+/// records, for which it may take a day.
+fn assert_reuse_changes_no_answer(seed: u64, asked_rounds: &[usize]) -> bool {
     let mut random = Random::of(seed, 1);
     let records = [records(seed), records(seed + 1)];
     let twins = Twins::new();
@@ -227,6 +228,9 @@ fn assert_reuse_changes_no_answer(seed: u64) -> bool {
         let end = (round as u64 + 1) * ROUND_SECONDS + random.below(30);
         let start = end.saturating_sub(4 * ROUND_SECONDS + random.below(30));
         let [start, end] = [start, end].map(|second| Some(UnixNanos(START + second * SECOND)));
+        if !asked_rounds.contains(&round) {
+            continue;
+        }
         for (tenant, role, filter) in &readers {
             let scope = Scope { query: Query::parse(filter).unwrap(), start, end };
             let [found, expected] = twins.stores.each_ref().map(|store| {
@@ -249,7 +253,7 @@ fn assert_reuse_changes_no_answer(seed: u64) -> bool {
 
 #[test]
 fn reuse_changes_no_answer() {
-    let has_expired = assert_reuse_changes_no_answer(2);
+    let has_expired = assert_reuse_changes_no_answer(2, &[0, 1, 3, 6]);
     assert!(has_expired, "the case has no retention");
 }
 
@@ -259,7 +263,7 @@ fn reuse_changes_no_answer_in_many_stores() {
     let first = campaign::number("SEED").unwrap_or(0);
     let stores = campaign::number("CASES").unwrap_or(5);
     for seed in first..first + stores {
-        assert_reuse_changes_no_answer(seed);
+        assert_reuse_changes_no_answer(seed, &Vec::from_iter(0..ROUNDS));
     }
 }
 

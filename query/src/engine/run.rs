@@ -32,7 +32,7 @@ pub(super) fn budget_bytes(settings: &QuerySettings, storage: &StoreSettings) ->
 }
 
 /// Holds the memory that a query of some kind needs for its work, beside its plans and pages. The
-/// figures are the peaks of `make bench-causes` and `make bench-pages` less the idle server.
+/// figures are the peaks of `make bench IN=causes` and `make bench IN=pages` less the idle server.
 fn hold_work(memory: &QueryMemory, kind: &str, records: u64) -> bool {
     let bytes = |of_record, max| (records as usize).saturating_mul(of_record).min(max);
     match kind {

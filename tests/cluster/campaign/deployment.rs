@@ -119,8 +119,8 @@ impl<'a> Deployment<'a> {
             let Some(process) = &machine.process else { continue };
             if urls[node].is_some() {
                 assert!(!process.has_ended(), "node {node} has ended by itself");
-            } else if process.stderr().lines().any(|line| line == "ready") {
-                urls[node] = Some(format!("http://{}", process.address("http")));
+            } else if process.is_ready() {
+                urls[node] = Some(process.url());
             }
         }
     }

@@ -17,7 +17,7 @@ mod store_proxy;
 
 use std::time::Instant;
 
-use needle_test_support::campaign::{deadline, number, rounds};
+use needle_test_support::campaign::{deadline, number, rounds, short_or_long};
 
 use crate::harness::{StopOnDrop, say};
 use crate::random::Random;
@@ -29,16 +29,16 @@ use steps::Step;
 const ROUNDS_OF_A_CLUSTER: usize = 6;
 const ROUND_STEPS_MAX: u64 = 5;
 const SENDERS: u64 = 3;
-/// Rounds that run with each seed, whichever steps it draws.
+/// Rounds that run with each seed, whichever steps it draws. A short run has only the first.
 const FIXED_ROUNDS: [&[Step]; 2] = [
     &[Step::Backup, Step::Delete, Step::Save, Step::Failover],
     &[Step::StoreErrors, Step::Kill, Step::Flush, Step::Freeze, Step::Kill],
 ];
 
 #[test]
-#[ignore = "needs soak"]
 fn a_failover_and_other_faults_in_a_fixed_order_lose_and_duplicate_nothing() {
-    run(number("SEED").unwrap_or(1), &FIXED_ROUNDS.map(<[Step]>::to_vec), deadline());
+    let rounds = FIXED_ROUNDS.map(<[Step]>::to_vec);
+    run(number("SEED").unwrap_or(1), short_or_long(&rounds[..1], &rounds), deadline());
 }
 
 /// Without `DURATION`, it ends after one cluster.

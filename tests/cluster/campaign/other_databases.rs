@@ -20,7 +20,7 @@ pub(super) fn drill(on: &mut Deployment<'_>, random: &mut Random) {
     let node = Process::spawn(&mut node);
     on.run(&["check", "--catalog", &copy.url()]);
     assert_eq!(on.run(&["repair", "--catalog", &copy.url()]), Some(78));
-    assert!(!node.stderr().lines().any(|line| line == "ready"), "{}", node.stderr());
+    assert!(!node.is_ready(), "{}", node.stderr());
 }
 
 /// Lets some nodes reach a promoted standby for a while, and then the primary again.

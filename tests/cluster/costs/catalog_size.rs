@@ -39,7 +39,7 @@ fn update_journal(cluster: &Cluster) {
 }
 
 #[test]
-#[ignore = "needs soak and Linux"]
+#[ignore = "needs soak"]
 fn a_new_shard_and_a_search_of_the_last_hour_leave_the_other_shards_alone() {
     let (most, rounds) = (size("CLUSTER_LISTED_SHARDS", 30_000), size("CLUSTER_ROUNDS", 3));
     for shards in [most / 100, most] {

@@ -1,5 +1,5 @@
 //! Counts the requests to the object store and the statements to the catalog, and measures the CPU
-//! time of nodes. `make bench-cluster` runs it at the size of the manual's figures.
+//! time of nodes. `make bench IN=cluster` runs it at the size of the manual's figures.
 
 mod agent;
 mod catalog_size;

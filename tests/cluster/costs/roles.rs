@@ -39,7 +39,7 @@ fn cost(count: usize, requests: u64) -> [f64; 3] {
 }
 
 #[test]
-#[ignore = "needs soak and Linux"]
+#[ignore = "needs soak"]
 fn the_nodes_of_a_role_share_its_records() {
     let requests = size("CLUSTER_RECORDS", 4_000) / REQUEST_RECORDS;
     let counts = std::env::var("CLUSTER_NODES").unwrap_or_else(|_| "2".to_owned());
@@ -51,7 +51,7 @@ fn the_nodes_of_a_role_share_its_records() {
 }
 
 #[test]
-#[ignore = "needs soak and Linux"]
+#[ignore = "needs soak"]
 fn a_backlog_waits_in_the_store_and_a_merge_streams_it() {
     let most = size("CLUSTER_MERGED_RECORDS", 8_000) / REQUEST_RECORDS;
     for requests in [most / 8, most] {

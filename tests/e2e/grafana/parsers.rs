@@ -187,9 +187,10 @@ fn a_parser_gives_the_same_answer_from_the_stored_fields_as_from_the_line() {
     let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
     let server = Server::start();
     send(&server);
-    let in_memory = differences(&server, seed, 150);
+    let queries = needle_test_support::campaign::short_or_long(40, 150);
+    let in_memory = differences(&server, seed, queries);
     server.flush();
-    let in_shards = differences(&server, !seed, 150);
+    let in_shards = differences(&server, !seed, queries);
     assert!(in_memory.is_empty() && in_shards.is_empty(), "{in_memory}{in_shards}");
 }
 

@@ -17,7 +17,7 @@ use super::wire::{
     export_bytes, frame,
 };
 use crate::guard::token;
-use crate::harness::{Process, Server, poll, post, program, request_with};
+use crate::harness::{Server, poll, post, program, request_with};
 use crate::otlp::{self, MS};
 
 #[test]
@@ -229,26 +229,10 @@ fn otlp_44_a_failed_write_to_the_log_has_a_retry_hint() {
     // writes fail.
     let data = tempfile::tempdir().unwrap();
     let limit_blocks = 2048;
-    let any = "127.0.0.1:0";
     let script = format!("trap '' XFSZ; ulimit -f {limit_blocks}; exec \"$@\"");
     let mut command = Command::new("bash");
-    command
-        .args([
-            "-c",
-            &script,
-            "bash",
-            program(),
-            "serve",
-            "--otlp-grpc",
-            any,
-            "--otlp-http",
-            any,
-            "--http",
-            any,
-            "--data",
-        ])
-        .arg(data.path());
-    let server = Server::started(Process::spawn(&mut command), data);
+    command.args(["-c", &script, "bash", program(), "serve"]);
+    let server = Server::start_by(&mut command, data);
     for (n, endpoint) in ENDPOINTS.iter().enumerate() {
         let refused =
             export(&server, *endpoint, "identity", &one_log(&format!("refused {n}"))).unwrap_err();

@@ -86,7 +86,6 @@ fn otlp_23_25_a_body_that_is_too_long_after_decompression_is_rejected_without_a_
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn otlp_23_ten_gigabytes_compressed_to_ten_megabytes_need_no_more_memory_than_the_limit() {
     let mut member = GzEncoder::new(Vec::new(), flate2::Compression::best());
     member.write_all(&vec![0; BODY_BYTES_MAX]).unwrap();
@@ -144,7 +143,6 @@ fn otlp_26_a_body_one_byte_below_the_limit_is_accepted() {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn otlp_27_millions_of_empty_spans_are_rejected_before_they_are_decoded() {
     const SPANS: usize = 1_900_000;
     let field = |number: u8, message: &[u8]| {

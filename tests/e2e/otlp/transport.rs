@@ -332,7 +332,6 @@ pub(super) fn connect(server: &Server) -> BufReader<TcpStream> {
 }
 
 #[test]
-#[ignore = "needs Linux"]
 fn otlp_09_a_connection_can_send_ten_thousand_requests() {
     let server = Server::start();
     let open = || std::fs::read_dir(format!("/proc/{}/fd", server.process().id())).unwrap().count();

@@ -45,7 +45,7 @@ fn tls_and_each_mechanism_of_sasl_work() {
     let mut script = Command::new("python3");
     script.arg(repository().join("tests/sdk/python/kafka_proxy.py"));
     let proxy = Process::spawn(script.arg(kafka.mock.bootstrap_servers()).arg(authority.path("")));
-    proxy.wait_for("ready");
+    proxy.wait_until_ready();
     let start = |mechanism: &str, password: &str, properties: &str| {
         fs::write(authority.path("password"), password).unwrap();
         configured(&format!(

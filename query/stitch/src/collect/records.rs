@@ -160,7 +160,7 @@ pub(crate) enum LogPlacement {
 
 impl LogPlacement {
     /// Why the log record belongs to its span, if it does not name it. The confidences are measured
-    /// (`make stitch-accuracy`).
+    /// (`make soak IN=stitch_accuracy`).
     pub(crate) fn inference(self) -> Option<Inference> {
         let (because, confidence) = match self {
             LogPlacement::Named => return None,

@@ -11,7 +11,7 @@ use super::assign::{Assignment, ProcessCandidates};
 use super::interval::{CallWindow, Containment, Interval};
 
 /// Converts a difference in cost to a log-likelihood. Chosen so that confidences match the measured
-/// accuracy (`make stitch-accuracy`).
+/// accuracy (`make soak IN=stitch_accuracy`).
 const LIKELIHOOD_PER_COST: f64 = 1.0;
 /// Other calls that are compared: those that began last before the records.
 const OTHER_CALLS_MAX: usize = 64;

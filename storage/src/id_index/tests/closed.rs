@@ -170,7 +170,7 @@ fn the_costs_of_a_day_do_not_grow_with_the_days() {
     assert_level_costs(Days::small(), 6);
 }
 
-/// `make bench-cluster` runs it with 100 million keys.
+/// `make bench IN=cluster` runs it with 100 million keys.
 #[test]
 #[ignore = "needs soak"]
 fn the_costs_of_a_day_do_not_grow_with_millions_of_keys() {

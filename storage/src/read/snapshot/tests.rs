@@ -490,7 +490,7 @@ fn check(rows: Vec<Row>, predicates: &[(Predicate, usize)], split: usize, delete
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 5, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 3, ..ProptestConfig::default() })]
     #[test]
     fn a_predicate_means_the_same_live_flushed_and_merged(
         rows in prop::collection::vec(any_row(), 1..60),

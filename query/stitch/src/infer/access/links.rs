@@ -2,7 +2,7 @@
 //!
 //! A weight is the product of what names, addresses and statuses say, and of how likely the child's
 //! duration and start are below this parent. The factors are odds: 10 means ten times as likely as
-//! without that evidence. `make stitch-accuracy` checks the confidences that result.
+//! without that evidence. `make soak IN=stitch_accuracy` checks the confidences that result.
 
 use needle_model::labels::is_same_request;
 
