@@ -6,7 +6,7 @@ CDPATH='' cd "$(dirname "$0")/../.."
 profile=$1
 
 fail() {
-    echo "make base: $1" >&2
+    echo "error: $1" >&2
     exit 2
 }
 

@@ -9,17 +9,14 @@ import os
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
-from typing import Any, Optional, TypeVar
+from typing import Any
 
-from commands import ENVIRONMENT, Argument
-
-WAIT_S = 60
-POLL_INTERVAL_S = 0.1
+from commands import ENVIRONMENT, WAIT_S, Argument, poll
+from processes import is_listening
 
 # The value of a command.
 Json = Any
@@ -45,17 +42,6 @@ FIREFOX_OFF = [
     "network.proxy.failover_direct",
     "toolkit.telemetry.enabled",
 ]
-
-Found = TypeVar("Found")
-
-
-def poll(what: str, look: Callable[[], Optional[Found]]) -> Found:
-    """Wait until `look` gives something."""
-    deadline = time.monotonic() + WAIT_S
-    while not (found := look()):
-        assert time.monotonic() < deadline, f"{what}: not within {WAIT_S} s"
-        time.sleep(POLL_INTERVAL_S)
-    return found
 
 
 @contextmanager
@@ -109,7 +95,7 @@ def webkit(home: Path) -> Iterator[Driver]:
         driver = ["xvfb-run", "--auto-servernum", "WebKitWebDriver", f"--port={port}"]
 
     with _refusing_port() as proxy_port, _running(home, *driver):
-        poll("the driver of WebKit", lambda: _is_listening(port))
+        poll("the driver of WebKit", lambda: is_listening(port))
         address = f"127.0.0.1:{proxy_port}"
         proxy = {
             "proxyType": "manual",
@@ -132,11 +118,6 @@ def _post(port: int, path: str, body: dict[str, Any]) -> Json:
         connection.close()
     assert response.status == 200, f"{path}: {value}"
     return value
-
-
-def _is_listening(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 @contextmanager

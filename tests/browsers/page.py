@@ -5,7 +5,8 @@ A click on an element would reach that element even where another one covers it.
 
 from dataclasses import dataclass
 
-from engines import Driver, Json, poll
+from commands import poll
+from engines import Driver, Json
 
 # The code of this key in WebDriver.
 ENTER = "\ue007"

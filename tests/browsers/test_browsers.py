@@ -1,6 +1,5 @@
 """Follows one story in the engines that the other tests of the UI do not use."""
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,13 +9,10 @@ import engines
 from page import ENTER, Page
 from server import Server, serving
 
-ANY_PORT = "127.0.0.1:0"
-
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
-    ports = ["--http", ANY_PORT, "--otlp-grpc", ANY_PORT, "--otlp-http", ANY_PORT]
-    with serving([os.environ["PROGRAM"]], "serve", "--data", "data", *ports) as running:
+    with serving() as running:
         running.send_request()
         yield running
 

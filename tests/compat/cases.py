@@ -15,9 +15,10 @@ SCENARIOS = {
     "fresh": "setup fill open state merge state read change written program files",
 }
 SECTIONS = set(" ".join(SCENARIOS.values()).split())
+CONTENT_SECTIONS = {"setup", "restore", "open", "state", "merge", "update"}
 OPTIONS = {
     *("header", "env", "to", "on", "until", "pages", "first"),
-    *("reads", "only", "by", "varies", "keep", "same"),
+    *("reads", "only", "by", "varies", "keep", "same", "saved"),
 }
 
 
@@ -66,3 +67,10 @@ def read_cases() -> list[Case]:
             number = f" #{seen[name]}" if seen[name] > 1 else ""
             cases.append(Case(name + number, section, line, list(shared)))
     return cases
+
+
+def content_cases() -> list[Case]:
+    """Returns the cases that show what saved files contain. Every release keeps their answers."""
+    return [
+        case for case in read_cases() if case.section in CONTENT_SECTIONS or case.values("saved")
+    ]

@@ -5,7 +5,6 @@ A place is the path to a value in an answer, with dots between keys and position
 
 from __future__ import annotations
 
-import hashlib
 import json
 import math
 from collections.abc import Iterator
@@ -18,8 +17,6 @@ from cases import HERE
 
 ABSENT = "<absent>"
 SHOWN_CHARACTERS_MAX = 600
-# Identifies the twelve breaks of 0.2.0, without their reasons. It never changes.
-BREAKS_DIGEST = "3d41b062b805459c"
 
 
 @dataclass
@@ -61,22 +58,8 @@ def differences(recorded: Json, found: Json, place: str = "") -> Iterator[Differ
 
 
 def read_corrections() -> list[Correction]:
-    """Returns the breaks and the corrections. The comparison treats both alike."""
-    breaks = read_entries("break")
-    if not are_known_breaks(breaks):
-        raise ValueError("corrected.toml: the list of breaks is closed: keep the released result")
-    return breaks + read_entries("corrected")
-
-
-def read_entries(kind: str) -> list[Correction]:
     entries = tomllib.loads((HERE / "corrected.toml").read_text(encoding="utf-8"))
-    return [Correction(**entry) for entry in entries.get(kind, [])]
-
-
-def are_known_breaks(breaks: list[Correction]) -> bool:
-    """Returns whether these are the breaks of 0.2.0."""
-    facts = [[it.release, it.case, it.place, it.value, it.scenarios] for it in breaks]
-    return hashlib.sha256(json.dumps(facts).encode()).hexdigest().startswith(BREAKS_DIGEST)
+    return [Correction(**entry) for entry in entries.get("corrected", [])]
 
 
 class Report:

@@ -12,6 +12,8 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, CompletedProcess, Popen
 from typing import IO
 
+from server import poll_addresses
+
 DEADLINE_SECONDS = 120
 LISTENER_VARIABLES = ["NEEDLE_HTTP", "NEEDLE_OTLP_HTTP", "NEEDLE_OTLP_GRPC"]
 
@@ -34,7 +36,11 @@ class Program:
         self.closed_port.close()
 
     def start(
-        self, arguments: list[str], variables: dict[str, str], stdin: int = DEVNULL
+        self,
+        arguments: list[str],
+        variables: dict[str, str],
+        stdin: int = DEVNULL,
+        stderr: int = PIPE,
     ) -> Popen[bytes]:
         """Starts a process that inherits no setting and uses no default port."""
         closed = f"127.0.0.1:{self.closed_port.getsockname()[1]}"
@@ -54,23 +60,16 @@ class Program:
         environment |= variables
         command = [str(self.file), *arguments]
         return Popen(
-            command, cwd=self.folder, env=environment, stdin=stdin, stdout=PIPE, stderr=PIPE
+            command, cwd=self.folder, env=environment, stdin=stdin, stdout=PIPE, stderr=stderr
         )
 
     def serve(self, flags: list[str]) -> list[str]:
         """Starts the server, and returns the names of its listeners."""
-        server = self.start(["serve", *flags], {})
-        self.server = server
-        assert server.stderr
-        log = ""
-        for line in lines_in_time(server, server.stderr):
-            log += line.decode()
-            if line == b"ready\n":
-                # An unread pipe would block the server.
-                threading.Thread(target=server.stderr.read, daemon=True).start()
-                self.addresses = dict(re.findall(r"(?m)^listening on (\S+) (\S+)", log))
-                return list(self.addresses)
-        raise RuntimeError(f"the server did not start:\n{log}")
+        log = self.folder / "server.log"
+        with log.open("wb") as file:
+            self.server = self.start(["serve", *flags], {}, stderr=file.fileno())
+        self.addresses = poll_addresses(self.server, log)
+        return list(self.addresses)
 
     def end(self, how: signal.Signals) -> int | None:
         """Sends a signal to the server, if one runs, and returns its exit code."""

@@ -14,11 +14,13 @@ import sys
 import tempfile
 from pathlib import Path
 
-import catalog_server
-from cases import HERE, SCENARIOS
+from answers import Answer
+from cases import HERE, SCENARIOS, content_cases
+from commands import run
 from differences import Report
 from gaps import gaps_of
-from replay import BACKUP_SOURCE, Release, scratch_driver
+from postgres import tool
+from replay import BACKUP_SOURCE, Release, read_answers, scratch_driver
 from saved_files import machine_details, missing_formats
 
 # These files belong to a process, and hold no data.
@@ -33,13 +35,32 @@ def save(program: str, release: Release, is_cluster: bool) -> None:
             ignored = shutil.ignore_patterns(*LOCAL_FILES)
             shutil.copytree(driver.folder / name, release.folder / name, ignore=ignored)
         if is_cluster:
-            dump = catalog_server.dump(driver.program.catalog)
+            dump = dump_catalog(driver.program.catalog)
             (release.folder / "catalog.sql").write_text(dump, encoding="utf-8")
         else:
             source = release.folder / BACKUP_SOURCE
             source.write_text(source.read_text().replace(str(driver.folder), "${folder}"))
         variables = json.dumps(driver.variables, indent=2)
         (release.folder / f"{driver.kind}.json").write_text(variables + "\n")
+
+
+def dump_catalog(catalog: str) -> str:
+    """Returns the statements that fill a database, without comments and commands of psql."""
+    lines = run(tool("pg_dump"), "--inserts", "--no-owner", catalog).splitlines(keepends=True)
+    return "".join(line for line in lines if not line.startswith(("--", "\\", "\n")))
+
+
+def keep_only_contents(file: Path) -> None:
+    """Reduces the answers of an earlier release to those that show what its files contain."""
+    answers = read_answers(file)
+    kept = {case.name: answers[case.name] for case in content_cases() if case.name in answers}
+    write_answers(file.with_name("contents.jsonl"), kept)
+    file.unlink()
+
+
+def write_answers(file: Path, answers: dict[str, Answer]) -> None:
+    lines = [json.dumps(entry, ensure_ascii=False) + "\n" for entry in answers.items()]
+    file.write_text("".join(lines), encoding="utf-8")
 
 
 def record(program: str, folder: Path) -> bool:
@@ -51,8 +72,7 @@ def record(program: str, folder: Path) -> bool:
         for scenario in SCENARIOS:
             release.replay(program, scenario)
     finally:
-        lines = [json.dumps(entry, ensure_ascii=False) + "\n" for entry in release.answers.items()]
-        (folder / "answers.jsonl").write_text("".join(lines), encoding="utf-8")
+        write_answers(folder / "answers.jsonl", release.answers)
     for problem in [*missing_formats(folder), *machine_details(folder)]:
         release.report.fail(problem, "recording")
     return release.report.show()
@@ -74,9 +94,11 @@ def main(program: str) -> None:
     draft.mkdir()
     if not record(program, draft):
         sys.exit(f"nothing is saved: the draft is in {draft}")
+    for file in HERE.glob("*/answers.jsonl"):
+        keep_only_contents(file)
     shutil.move(draft, target)
     draft.parent.rmdir()
-    print(f"saved {target}")
+    print(f"saved {target}: now remove the entries of corrected.toml")
 
 
 if __name__ == "__main__":

@@ -1,9 +1,10 @@
-"""Compares the answers of a program with those of each recorded release.
+"""Compares the answers of a program with those of the recorded releases.
 
     replay.py PROGRAM [folder] [backup] [cluster] [fresh]
-    replay.py --at ADDRESS RELEASE/FILE.jsonl
+    replay.py --at ADDRESS FOLDER/FILE.jsonl
 
-The second form sends the requests of a release without `answers.jsonl` to a running server.
+The last release has `answers.jsonl`. Earlier ones have `contents.jsonl`, which only says what
+their files contain. The second form sends the requests of an older recording to a running server.
 """
 
 from __future__ import annotations
@@ -15,15 +16,15 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
-from functools import cache
 from pathlib import Path
 
-import catalog_server
 from answers import Answer, masked
 from api_client import Client
 from cases import HERE, SCENARIOS, Case, read_cases
+from commands import run
 from differences import Report, read_corrections
 from driver import Driver
+from postgres import temporary_postgres, tool
 from program import Program
 
 # The saved folders that a scenario begins with.
@@ -68,7 +69,14 @@ class Release:
             if (source := driver.folder / BACKUP_SOURCE).exists():
                 source.write_text(driver.expand(source.read_text()))
             if catalog := driver.program.catalog:
-                catalog_server.load(catalog, self.folder / "catalog.sql")
+                run(
+                    tool("psql"),
+                    catalog,
+                    "-Xq",
+                    "-vON_ERROR_STOP=1",
+                    "-f",
+                    self.folder / "catalog.sql",
+                )
             self.play(driver, scenario, SCENARIOS[scenario])
 
 
@@ -76,7 +84,7 @@ class Release:
 def scratch_driver(program: str, is_cluster: bool) -> Iterator[Driver]:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory())).resolve()
-        catalog = stack.enter_context(catalog_server.empty_catalog()) if is_cluster else ""
+        catalog = stack.enter_context(temporary_postgres("needle")).url if is_cluster else ""
         processes = stack.enter_context(closing(Program(program, folder, catalog)))
         yield stack.enter_context(closing(Driver(processes)))
 
@@ -88,8 +96,8 @@ def copy_private(source: Path, target: Path) -> None:
         path.chmod(0o700 if path.is_dir() else 0o600)
 
 
-def replay_release(program: str, folder: Path, scenarios: list[str]) -> bool:
-    answers = read_answers(folder)
+def replay_release(program: str, file: Path, scenarios: list[str]) -> bool:
+    folder, answers = file.parent, read_answers(file)
     report = Report(folder.name, read_corrections())
     for name in answers.keys() - {case.name for case in read_cases()}:
         report.fail(f"{name}\n  is recorded, and missing in cases.txt", "all")
@@ -103,54 +111,41 @@ def replay_release(program: str, folder: Path, scenarios: list[str]) -> bool:
 
 
 def replay_requests(address: str, file: Path) -> bool:
-    report = Report(file.parent.name, read_corrections())
-    for name, exchange in read_requests(file).items():
+    """Replays a file whose lines each have a request and its answer."""
+    report = Report(file.parent.name, [])
+    for exchange in map(json.loads, file.read_bytes().splitlines()):
         client = Client(address, {"authorization": f"Bearer {exchange['token']}"})
         found = client.request(exchange["method"], exchange["path"])
         recorded = {"status": exchange["status"], "body": exchange["body"]}
-        report.compare(name, recorded, found, file.stem)
-    report.check_unused([file.stem])
+        report.compare(exchange["path"], recorded, found, file.stem)
     return report.show() and report.compared > 0
 
 
-def read_requests(file: Path) -> dict[str, Answer]:
-    """Reads a file whose lines each have a request and its answer, and names these cases."""
-    exchanges = map(json.loads, file.read_bytes().splitlines())
-    return {f"{number}: {it['path']}": it for number, it in enumerate(exchanges, 1)}
+def read_answers(file: Path) -> dict[str, Answer]:
+    return dict(map(json.loads, file.read_bytes().splitlines()))
 
 
-def read_answers(folder: Path) -> dict[str, Answer]:
-    return dict(map(json.loads, (folder / "answers.jsonl").read_bytes().splitlines()))
-
-
-@cache
-def case_names(release: str) -> set[str]:
-    names: set[str] = set()
-    for file in (HERE / release).glob("*.jsonl"):
-        is_answers = file.name == "answers.jsonl"
-        names.update(read_answers(file.parent) if is_answers else read_requests(file))
-    return names
-
-
-def check_corrections() -> None:
-    """Exits if a correction names an unknown release, case or scenario."""
+def check_corrections(last: Path) -> None:
+    """Exits if a correction names another release than the last, or an unknown case or scenario."""
+    names = read_answers(last)
     for entry in read_corrections():
-        names = case_names(entry.release)
-        if entry.case not in names or not set(entry.scenarios or []) <= SCENARIOS.keys():
-            sys.exit(f"corrected.toml: unknown release, case or scenario: {entry}")
+        is_known = entry.case in names and set(entry.scenarios or []) <= SCENARIOS.keys()
+        if entry.release != last.parent.name or not is_known:
+            sys.exit(f"corrected.toml: not a case of the last release, so remove it: {entry}")
 
 
 def main(arguments: list[str]) -> bool:
-    check_corrections()
     if len(arguments) == 3 and arguments[0] == "--at":
         return replay_requests(arguments[1], HERE / arguments[2])
     scenarios = arguments[1:] or list(SCENARIOS)
     if not arguments or not set(scenarios) <= SCENARIOS.keys():
         sys.exit(__doc__)
-    folders = sorted(file.parent for file in HERE.glob("*/answers.jsonl"))
-    if not folders:
-        sys.exit("tests/compat has no recorded release")
-    results = [replay_release(arguments[0], folder, scenarios) for folder in folders]
+    [last] = HERE.glob("*/answers.jsonl")
+    check_corrections(last)
+    results = [replay_release(arguments[0], last, scenarios)]
+    if saved := [scenario for scenario in scenarios if scenario in SAVED]:
+        for file in sorted(HERE.glob("*/contents.jsonl")):
+            results.append(replay_release(arguments[0], file, saved))
     return all(results)
 
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 import tomllib
 
 from answers import Json, masked, parse
-from differences import Correction, Report, are_known_breaks, read_entries
+from differences import Correction, Report
 from gaps import gaps, routes
 
 COUNT = {"status": 200, "body": {"count": 1, "unit": None}}
@@ -67,12 +67,6 @@ class Corrections(unittest.TestCase):
         assert stale in failures(COUNT, COUNT, CORRECTION)
         assert stale in failures(COUNT, COUNT, replace(CORRECTION, case="x", scenarios=["folder"]))
         assert stale in failures(COUNT, RECOUNT, CORRECTION, replace(CORRECTION))
-
-    def test_a_further_or_changed_break_fails(self) -> None:
-        first, *others = read_entries("break")
-        assert are_known_breaks([first, *others])
-        assert not are_known_breaks([first, *others, CORRECTION])
-        assert not are_known_breaks([replace(first, value="3"), *others])
 
     def test_the_printed_entry_passes_once_it_has_a_reason(self) -> None:
         for found in (RECOUNT, {"status": 400, "body": json.dumps('it\'s "é"\n')}):

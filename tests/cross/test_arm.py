@@ -17,7 +17,6 @@ NATIVE = [os.environ["PROGRAM"]]
 QEMU = ["env", "NEEDLE_STARTED_AGAIN=1", "qemu-aarch64", "-L", "/usr/aarch64-linux-gnu"]
 ARM = [*QEMU, ARM_PROGRAM]
 
-FREE_PORTS = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
 SAMPLES = REPOSITORY / "docs/samples/logs"
 ALL_TIME = ["--since=2020-01-01", "--json"]
 QUESTIONS = [
@@ -55,7 +54,7 @@ def test_it_shows_a_journey_from_files(page_bytes: int) -> None:
 def test_a_folder_moves_between_the_processors(
     tmp_path: Path, writer: list[str], reader: list[str]
 ) -> None:
-    with serving(writer, "serve", "--data", tmp_path / "data", *FREE_PORTS) as server:
+    with serving("--data", tmp_path / "data", needle=writer) as server:
         run(*writer, "send", "--url", server.url, SAMPLES)
         run(*writer, "flush", "--merge", "--url", server.url)
         server.send_request()
@@ -66,6 +65,6 @@ def test_a_folder_moves_between_the_processors(
 
     for folder in ("data", "copy"):
         run(*reader, "check", "--data", tmp_path / folder)
-        with serving(reader, "serve", "--data", tmp_path / folder, *FREE_PORTS) as server:
+        with serving("--data", tmp_path / folder, needle=reader) as server:
             run(*reader, "flush", "--url", server.url)
             assert answers(server) == written

@@ -1,45 +1,32 @@
 """Starts what a cluster stands on: PostgreSQL and MinIO."""
 
 import secrets
-import shutil
-import tempfile
-from pathlib import Path
+from dataclasses import replace
 
 import boto3  # type: ignore[import-not-found]
 
 from commands import run
 from machine import DEPLOY, OWN_IP, Json, Machine, add_host
+from postgres import AS_OWNER, temporary_postgres
 
 
 def start_postgres(machine: Machine, host: str, database: str, password: str) -> str:
     """Start PostgreSQL with TLS and the role of deploy/postgres/role.sql. Return its CA."""
-    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    programs = Path(installed).resolve().parent
-    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
-    data = Path(machine.enter_context(tempfile.TemporaryDirectory()))
-    user = ["runuser", "-u", "nobody", "--"]
-    shutil.chown(data, "nobody")
-    methods = ["--auth-local=trust", "--auth-host=scram-sha-256"]
-    run(*user, programs / "initdb", *methods, "--username=postgres", "--no-sync", data)
+    server = machine.enter_context(temporary_postgres("postgres", f"listen_addresses = '{OWN_IP}'"))
+    data = server.folder
     names = ["-subj", "/CN=postgres", "-addext", f"subjectAltName=DNS:{host}"]
     files = ["-keyout", f"{data}/server.key", "-out", f"{data}/server.crt"]
-    run(*user, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, *files)
-
+    run(*AS_OWNER, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, *files)
+    (data / "pg_hba.conf").write_text("local all all trust\nhost all all all scram-sha-256\n")
+    server.control("--options=-c ssl=on", "restart")
     add_host(host)
-    with (data / "pg_hba.conf").open("a") as rules:
-        rules.write("host all all all scram-sha-256\n")
-    control = [*user, str(programs / "pg_ctl"), f"--pgdata={data}", f"--log={data}/log"]
-    run(*control, f"--options=-h {OWN_IP} -k {data} -c ssl=on -c fsync=off", "start")
-    machine.callback(run, *control, "--mode=immediate", "stop")
 
     # As on RDS, the administrator is no superuser.
-    psql = [str(programs / "psql"), f"--host={data}"]
-    setup = f"CREATE ROLE owner LOGIN CREATEROLE; CREATE DATABASE {database} OWNER owner;"
-    run(*psql, "postgres", "postgres", stdin=setup)
-    script = f"--file={DEPLOY}/postgres/role.sql"
+    server.execute(f"CREATE ROLE owner LOGIN CREATEROLE; CREATE DATABASE {database} OWNER owner;")
+    psql = replace(server, user="owner", database=database).psql
     # The script can be repeated, and the last password applies.
     for each in (secrets.token_hex(), password):
-        run("env", f"CATALOG_PASSWORD={each}", *psql, script, database, "owner")
+        run("env", f"CATALOG_PASSWORD={each}", *psql, f"--file={DEPLOY}/postgres/role.sql")
     return (data / "server.crt").read_text()
 
 

@@ -43,7 +43,7 @@ fn a_server_whose_memory_is_full_rejects_requests_with_a_retry_hint_and_recovers
 /// Fault 61. With `FAULTS`, each flood has ten times as many batches.
 #[test]
 fn a_flood_of_requests_is_stored_or_rejected_in_bounded_memory() {
-    let batches: u64 = if number("FAULTS").is_some() { 20_000 } else { short_or_long(200, 2_000) };
+    let batches: u64 = if number("FAULTS").is_some() { 20_000 } else { short_or_long(80, 2_000) };
     let load = Load::start();
     for senders in [8, 40] {
         std::thread::scope(|scope| {

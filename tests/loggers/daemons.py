@@ -1,10 +1,7 @@
 """Runs nginx and PostgreSQL. Each function returns a log for each of its layouts."""
 
 import json
-import os
 import shutil
-import socket
-import tempfile
 import time
 from contextlib import closing
 from dataclasses import replace
@@ -13,9 +10,10 @@ from pathlib import Path
 from subprocess import Popen
 from urllib.parse import quote
 
-from commands import TIMEOUT_S, run
+from commands import TIMEOUT_S, poll, run
 from events import Event, Expected, Log, expect
-from server import POLL_INTERVAL_S
+from postgres import temporary_postgres
+from processes import free_ports, is_listening
 
 NGINX = ["nginx-combined", "nginx-request", "nginx-json", "nginx-error"]
 POSTGRESQL = {"postgresql-stderr": "log", "postgresql-csvlog": "csv", "postgresql-jsonlog": "json"}
@@ -53,8 +51,6 @@ http {
 
 # The prefix is that of Debian's postgresql.conf.
 POSTGRESQL_SETTINGS = """
-listen_addresses = ''
-fsync = off
 logging_collector = on
 log_destination = 'stderr,csvlog,jsonlog'
 log_filename = 'postgresql.log'
@@ -69,14 +65,14 @@ LEVEL_OF = {"LOG": "info", "WARNING": "warn", "EXCEPTION": "error", "FATAL": "fa
 def nginx(events: list[Event], folder: Path) -> dict[str, Log]:
     """Send each message of one line to nginx, as the path and as the user agent."""
     events = [event for event in events if "\n" not in event.message]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    [port] = free_ports(1)
     (folder / "nginx.conf").write_text(NGINX_SETTINGS.replace("PORT", str(port)))
     program = shutil.which("nginx") or "/usr/sbin/nginx"
     start = time.time()
     with Popen([program, "-p", folder, "-c", "nginx.conf"], env={"TZ": "UTC"}) as process:
         try:
-            with closing(_poll_connection(process, port)) as connection:
+            poll("nginx", lambda: is_listening(port))
+            with closing(HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
                 _get(connection, "/ready", {})
                 for event in events:
                     headers = {"User-Agent": event.message, "X-Request-Id": event.request_id}
@@ -87,19 +83,6 @@ def nginx(events: list[Event], folder: Path) -> dict[str, Log]:
     return {
         name: Log(folder / name, [_request(name, e) for e in events], start, end) for name in NGINX
     }
-
-
-def _poll_connection(process: "Popen[bytes]", port: int) -> HTTPConnection:
-    connection = HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)
-    deadline = time.monotonic() + TIMEOUT_S
-    while process.poll() is None and time.monotonic() < deadline:
-        try:
-            connection.connect()
-        except ConnectionRefusedError:
-            time.sleep(POLL_INTERVAL_S)
-        else:
-            return connection
-    raise AssertionError("nginx has not started")
 
 
 def _get(connection: HTTPConnection, path: str, headers: dict[str, str]) -> None:
@@ -129,43 +112,21 @@ def _request(layout: str, event: Event) -> Expected:
 
 def postgresql(events: list[Event], folder: Path) -> dict[str, Log]:
     """Raise each message in PostgreSQL, or make a statement fail with it."""
-    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    programs = Path(installed).resolve().parent
-    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
-    user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
-    with tempfile.TemporaryDirectory() as data:
-        if user:
-            shutil.chown(data, "nobody")
-        options = ["--auth=trust", "--username=shop", "--no-sync", "--no-locale", "--encoding=UTF8"]
-        run(*user, programs / "initdb", *options, data)
-        settings = f"{POSTGRESQL_SETTINGS}unix_socket_directories = '{data}'\n"
-        Path(data, "postgresql.conf").write_text(settings)
-        control = [*user, str(programs / "pg_ctl"), "--pgdata", data, "--log", f"{data}/start"]
-        start = time.time()
-        run(*control, "start")
-        try:
-            database = f"host={data} user=shop dbname=postgres client_encoding=UTF8"
-            run(
-                programs / "psql", "--no-psqlrc", database, stdin="\n".join(map(_statement, events))
-            )
-        finally:
-            run(*control, "stop")
-        _poll_last_message(Path(data, "log"))
+    start = time.time()
+    with temporary_postgres("shop", POSTGRESQL_SETTINGS) as server:
+        run(*server.psql, stdin="\n".join(map(_statement, events)))
+        server.control("stop")
+        # The process that writes the files ends after the server.
+        logs = server.folder / "log"
+        last = b"database system is shut down"
+        poll("the last message", lambda: all(last in it.read_bytes() for it in logs.iterdir()))
         end = time.time()
-        shutil.copytree(Path(data, "log"), folder, dirs_exist_ok=True)
+        shutil.copytree(logs, folder, dirs_exist_ok=True)
     records = [*map(_raised, events), *_own_messages(folder / "postgresql.json")]
     return {
         name: Log(folder / f"postgresql.{suffix}", records, start, end)
         for name, suffix in POSTGRESQL.items()
     }
-
-
-def _poll_last_message(folder: Path) -> None:
-    # The process that writes the files ends after the server.
-    deadline = time.monotonic() + TIMEOUT_S
-    while not all(b"database system is shut down" in f.read_bytes() for f in folder.iterdir()):
-        assert time.monotonic() < deadline, "PostgreSQL has not logged its shutdown"
-        time.sleep(POLL_INTERVAL_S)
 
 
 def _statement(event: Event) -> str:

@@ -2,7 +2,6 @@
 
 import json
 import math
-import os
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -45,10 +44,9 @@ def log_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Log]:
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[Server]:
+def server() -> Iterator[Server]:
     """Start a server for one file, so that records with a wrong service or time are seen too."""
-    ports = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
-    with serving([os.environ["PROGRAM"]], "serve", "--data", tmp_path, *ports) as started:
+    with serving() as started:
         yield started
 
 

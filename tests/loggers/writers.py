@@ -2,12 +2,11 @@
 
 import json
 import logging
-import os
 import time
 from dataclasses import asdict
 from pathlib import Path
 
-from commands import run
+from commands import TOOLS, run
 from events import Event, Log, expect
 
 PYTHON = {
@@ -96,7 +95,7 @@ def logback(events: list[Event], folder: Path) -> dict[str, Log]:
 
 def pino(events: list[Event], folder: Path) -> dict[str, Log]:
     """Log with pino."""
-    script = Path(os.environ["PINO"], "log.cjs")
+    script = TOOLS / "pino/log.cjs"
     stdin = json.dumps([asdict(event) for event in events])
     records = [expect(event, layout_has_request_id=True) for event in events]
     logs = {}

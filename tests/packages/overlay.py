@@ -13,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from commands import Argument, attempt, package, require, run
+from commands import Argument, attempt, run
+from lookup import package, require
 
 # Where the copy has the package under test.
 DEB = "/run/needle.deb"

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from commands import package, require, run
+from commands import run
+from lookup import package, require
 from overlay import DEB, Overlay, overlay
 
 pytestmark = pytest.mark.linux

@@ -10,13 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from commands import Argument, attempt, package, require, run
+from commands import REPOSITORY, Argument, attempt, run
+from lookup import package, require
 from overlay import DEB, overlay
 from server import JOURNEY_TEXTS, REQUEST_ID, Server, serving
 
 PACKAGES_WITH_MANUAL = ["tarball", pytest.param("deb", marks=pytest.mark.linux)]
 PACKAGES = [*PACKAGES_WITH_MANUAL, "wheel"]
-FREE_PORTS = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
+# GitHub's runners have it there too (actions/runner-images, install-chrome.sh for macOS).
+CHROME_ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"
 
 
 @dataclass(frozen=True)
@@ -53,8 +55,7 @@ def installed(
 
 @pytest.fixture(scope="module")
 def server(installed: Installation, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    data = tmp_path_factory.mktemp("data")
-    with serving(installed.needle, "serve", "--data", data, *FREE_PORTS) as server:
+    with serving("--data", tmp_path_factory.mktemp("data"), needle=installed.needle) as server:
         server.send_request()
         yield server
 
@@ -111,7 +112,7 @@ def test_terminal_shows_the_journey(server: Server) -> None:
 
 
 def test_browser_shows_the_journey(server: Server) -> None:
-    server.assert_browser_shows(REQUEST_ID, JOURNEY_TEXTS)
+    _assert_browser_shows(server, REQUEST_ID, JOURNEY_TEXTS)
 
 
 def test_the_server_starts_its_program_again_for_sql(server: Server) -> None:
@@ -130,7 +131,7 @@ def test_terminal_shows_an_openstack_request(
 def test_browser_shows_an_openstack_request(
     server: Server, openstack: tuple[str, list[str]]
 ) -> None:
-    server.assert_browser_shows(*openstack)
+    _assert_browser_shows(server, *openstack)
 
 
 @pytest.mark.public_data
@@ -142,13 +143,13 @@ def test_the_whole_openstack_folder_gives_a_journey(
     data = _openstack_folder()
     request, processes = _widest_request(data)
     projects = sorted({process.split("/")[0] for process in processes})
-    with serving(installed.needle, "serve", "--data", tmp_path, *FREE_PORTS) as server:
+    with serving("--data", tmp_path, needle=installed.needle) as server:
         flags = ("--url", server.url, "--timezone", "Europe/Berlin")
         sent = attempt(*installed.needle, "send", *flags, data.parent)
         # Two of its files are traces of Zipkin v1. All others are stored.
         assert (sent.returncode, sent.stderr.count("has spans of Zipkin v1")) == (2, 2), sent.stderr
         server.assert_terminal_shows(request, projects)
-        server.assert_browser_shows(request, projects)
+        _assert_browser_shows(server, request, projects)
 
 
 def _openstack_folder() -> Path:
@@ -162,3 +163,13 @@ def _widest_request(data: Path) -> tuple[str, list[str]]:
     requests = json.loads((data / "expected_round_1.json").read_bytes())["requests"]
     widest = max(requests, key=lambda request: len(requests[request]["processes"]))
     return widest, list(requests[widest]["processes"])
+
+
+def _assert_browser_shows(server: Server, request: str, texts: list[str]) -> None:
+    chromium = require(os.environ.get("CHROMIUM", "chromium"), "google-chrome", CHROME_ON_MACOS)
+    if not (REPOSITORY / "web/ui/node_modules/playwright-core").is_dir():
+        pytest.skip("playwright-core is not installed: run `npm ci` in web/ui")
+    variables = [f"CHROMIUM={chromium}", f"NEEDLE_URL={server.url}"]
+    run(
+        "env", *variables, require("node"), Path(__file__).with_name("journey.mjs"), request, *texts
+    )

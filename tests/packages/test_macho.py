@@ -9,8 +9,9 @@ import pytest
 
 import macho
 from archive import EXECUTABLE, File
-from commands import REPOSITORY, attempt, require, run
+from commands import REPOSITORY, attempt, run
 from errors import PackageError
+from lookup import require
 from package import write_packages
 from release import Release
 

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from commands import REPOSITORY, Argument, attempt, require, run
+from commands import REPOSITORY, Argument, attempt, run
+from lookup import require
 
 PACKAGE: list[Argument] = [sys.executable, REPOSITORY / "deploy/dist/package.py"]
 

@@ -39,7 +39,7 @@ def _run_pytest(folder: Path, code: str, no_skips: str) -> "subprocess.Completed
     (folder / "test_given.py").write_text(f"import sys, pytest\n{code}")
     # A run without any test fails for that reason.
     (folder / "test_other.py").write_text("def test_other(): assert True")
-    settings = Path(__file__).with_name("pytest.ini")
+    settings = Path(__file__).parents[1] / "pytest.ini"
     flags = [f"--config-file={settings}", f"--rootdir={folder}", f"--confcutdir={folder}"]
     command = [sys.executable, "-B", "-m", "pytest", *flags]
     return attempt("env", f"NO_SKIPS={no_skips}", *command, folder)

@@ -2,12 +2,10 @@
 
 import json
 import random
-import subprocess
 import sys
 import tempfile
-import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 import duckdb
@@ -17,17 +15,14 @@ import pyarrow
 import pyarrow.parquet
 import pyspark.sql
 
+from server import Server, serving
+
 ROWS = 3_000
 Row = tuple[int, int, int | None]
 VIEW = Path(__file__).parents[2] / "docs/lines.sql"
 
 
-def post(url: str, content_type: str, body: str) -> None:
-    request = urllib.request.Request(url, body.encode(), {"content-type": content_type})
-    urllib.request.urlopen(request).close()
-
-
-def send(url: str, part: int) -> Iterator[Row]:
+def send(server: Server, part: int) -> Iterator[Row]:
     """Sends logs and spans. `code` is a number in the first part, and text in the others."""
     chance, records = random.Random(part), []
     for number in range(ROWS):
@@ -50,7 +45,7 @@ def send(url: str, part: int) -> Iterator[Row]:
         "/v1/traces": {"resourceSpans": [{"scopeSpans": [{"spans": records}]}]},
         "/api/v1/admin/flush?merge=true": {},
     }.items():
-        post(url + path, "application/json", json.dumps(body))
+        server.post(path, json.dumps(body))
 
 
 def tables(folder: str, spark: pyspark.sql.SparkSession) -> Iterator[tuple[str, pandas.DataFrame]]:
@@ -73,19 +68,11 @@ def rows_of(table: pandas.DataFrame, time: str) -> Iterator[Row]:
         yield whole, wide, None if pandas.isna(code) else int(code)
 
 
-@contextmanager
-def serving(program: str, data: Path, storage_settings: str) -> Iterator[str]:
-    """Runs a server, and gives its address."""
+def storing(program: str, data: Path, storage_settings: str) -> AbstractContextManager[Server]:
+    """Runs a server with these settings."""
     settings = data.with_suffix(".toml")
     settings.write_text(f"[storage]\ndelete_grace_ms = 0\n{storage_settings}\n")
-    ports = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-grpc", "otlp-http")]
-    command = [program, "serve", "--data", str(data), "--config", str(settings), *ports]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as server:
-        try:
-            line = next(line for line in server.stderr or () if "listening on http " in line)
-            yield f"http://{line.split()[-1]}"
-        finally:
-            server.terminate()
+    return serving("--data", data, "--config", settings, needle=[program])
 
 
 def text_lines(day: int) -> Iterator[str]:
@@ -106,9 +93,9 @@ def check_lines(program: str, data: Path) -> None:
     for day, setting in (1, "false"), (3, "true"):
         lines = list(text_lines(day))
         sent += lines
-        with serving(program, data, f"original_line_column = {setting}") as url:
-            post(f"{url}/api/v1/logs", "text/plain", "\n".join(lines))
-            post(f"{url}/api/v1/admin/flush", "application/json", "{}")
+        with storing(program, data, f"original_line_column = {setting}") as server:
+            server.post("/api/v1/logs", "\n".join(lines), "text/plain")
+            server.post("/api/v1/admin/flush", "{}")
     view = VIEW.read_text()
     duckdb.sql(view.replace("DIR", str(data)))
 
@@ -127,8 +114,8 @@ def check_lines(program: str, data: Path) -> None:
 
 def check_tables(program: str, data: Path) -> None:
     """Writes a compound shard whose segments have different columns, and a plain shard."""
-    with serving(program, data, "merge_bytes_max = 1000000") as url:
-        sent = [row for part in range(3) for row in send(url, part)]
+    with storing(program, data, "merge_bytes_max = 1000000") as server:
+        sent = [row for part in range(3) for row in send(server, part)]
     builder = pyspark.sql.SparkSession.builder.master("local[1]").config("spark.ui.enabled", False)
     spark = builder.config("spark.driver.host", "127.0.0.1").getOrCreate()
     for signal, time in ("logs", "timestamp"), ("spans", "start"):

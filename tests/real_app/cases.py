@@ -14,8 +14,8 @@ from functools import partial
 import faults
 from crowd import Demand
 from deployment import Deployment
-from json_server import Json
 from ports import Ports
+from server import Json
 
 USUAL_DEMAND = Demand(customers_per_s=3.5)
 # Logs know a database only by its address.

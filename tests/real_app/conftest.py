@@ -5,7 +5,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from api import Api
 from ledger import Entry
 from scenario import Load, Outcome, run_scenario
 from server import Server, serving
@@ -15,11 +14,9 @@ LOAD = Load(rounds=2, interval_s=0.05, seed=int(os.environ.get("SEED", "1")))
 
 
 @pytest.fixture(scope="session")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+def server() -> Iterator[Server]:
     """Start an empty server."""
-    data = tmp_path_factory.mktemp("data")
-    ports = [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-http", "otlp-grpc")]
-    with serving([os.environ["PROGRAM"]], "serve", "--data", data, *ports) as started:
+    with serving() as started:
         yield started
 
 
@@ -39,6 +36,6 @@ def ledger(outcome: Outcome) -> list[Entry]:
 
 
 @pytest.fixture
-def api(server: Server, outcome: Outcome) -> Api:
-    """Return the API of the server that has all records of the run."""
-    return Api(server.url)
+def api(server: Server, outcome: Outcome) -> Server:
+    """Return the server once it has all records of the run."""
+    return server

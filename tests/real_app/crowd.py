@@ -10,7 +10,7 @@ from http.client import HTTPConnection, HTTPResponse
 from random import Random
 from urllib.parse import urlencode
 
-from processes import TIMEOUT_S
+from commands import WAIT_S
 from traffic import (
     CUSTOMERS,
     LOGIN,
@@ -94,7 +94,7 @@ class Crowd:
         if request.form:
             headers["Content-Type"] = "application/x-www-form-urlencoded"
             body = urlencode(request.form)
-        with closing(HTTPConnection("127.0.0.1", self._port, timeout=TIMEOUT_S)) as connection:
+        with closing(HTTPConnection("127.0.0.1", self._port, timeout=WAIT_S)) as connection:
             connection.request(request.method, request.path, body, headers)
             response = connection.getresponse()
             response.read()

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import infrastructure
 import mocks
-from infrastructure import Database
 from json_server import serving_json
 from ports import Ports
+from postgres import Postgres
 from processes import Process, free_ports, running, running_one
 from scenario import RELEASES
 from services import PRICES_VERSION, Exporter, Release, Services
@@ -34,7 +34,7 @@ class LogFile:
 class Deployment:
     """The running services. Each start of a service gets a new log file."""
 
-    def __init__(self, services: Services, database: Database) -> None:
+    def __init__(self, services: Services, database: Postgres) -> None:
         """Prepare to start services beside a running nginx and a running database."""
         self.services = services
         self.ports = services.ports

@@ -4,9 +4,9 @@ import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from commands import run
+from commands import poll, run
 from deployment import BAD_RELEASE, FILL_SURCHARGES, Deployment
-from processes import Process, poll, running
+from processes import Process, running
 
 
 @contextmanager

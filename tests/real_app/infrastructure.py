@@ -1,15 +1,13 @@
 """Runs PostgreSQL, Redis and nginx."""
 
-import os
 import shutil
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import replace
 from pathlib import Path
 
-from commands import Argument, run
 from ports import Ports
+from postgres import Postgres, temporary_postgres
 from processes import Process
 
 ACCESS_LOG = "nginx.log"
@@ -45,49 +43,12 @@ http {
 """
 
 
-@dataclass(frozen=True)
-class Database:
-    """The controls of a running PostgreSQL."""
-
-    pg_ctl: list[str]
-    psql: list[Argument]
-
-    def control(self, action: str) -> None:
-        """Start or stop the server."""
-        run(*self.pg_ctl, action)
-
-    def execute(self, statement: str) -> None:
-        """Run a statement in the database `shop`."""
-        run(*self.psql, "--command", statement)
-
-
 @contextmanager
-def postgresql(port: int) -> Iterator[Database]:
+def postgresql(port: int) -> Iterator[Postgres]:
     """Run PostgreSQL with the empty database `shop` until the block ends."""
-    installed = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-    programs = Path(installed).resolve().parent
-    # PostgreSQL refuses to run as root, and another user cannot enter the folders of pytest.
-    user = ["runuser", "-u", "nobody", "--"] if os.geteuid() == 0 else []
-    with tempfile.TemporaryDirectory() as data:
-        if user:
-            shutil.chown(data, "nobody")
-        options = ["--auth=trust", "--username=shop", "--no-sync", "--no-locale", "--encoding=UTF8"]
-        run(*user, programs / "initdb", *options, data)
-        settings = [
-            "listen_addresses = '127.0.0.1'",
-            f"port = {port}",
-            "unix_socket_directories = ''",
-            "fsync = off",
-        ]
-        Path(data, "postgresql.conf").write_text("\n".join(settings))
-        control = [*user, str(programs / "pg_ctl"), "--pgdata", data, "--log", f"{data}/start"]
-        run(*control, "start")
-        try:
-            target = ["--host=127.0.0.1", f"--port={port}", "-U", "shop", "shop"]
-            run(programs / "createdb", *target)
-            yield Database(control, [programs / "psql", "--no-psqlrc", *target])
-        finally:
-            run(*control, "stop")
+    with temporary_postgres("shop", "listen_addresses = '127.0.0.1'", port) as server:
+        server.execute("CREATE DATABASE shop")
+        yield replace(server, database="shop")
 
 
 def redis(port: int, folder: Path) -> Process:

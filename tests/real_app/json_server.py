@@ -6,11 +6,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
-from typing import Any
 
-from server import POLL_INTERVAL_S
-
-Json = dict[str, Any]
+from commands import POLL_INTERVAL_S
+from server import Json
 
 
 @dataclass(frozen=True)

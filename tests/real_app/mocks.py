@@ -3,8 +3,9 @@
 import time
 from dataclasses import dataclass, field
 
-from json_server import Json, Response
+from json_server import Response
 from ledger import Completion
+from server import Json
 
 PARTNER_LATENCY_S = 0.008
 MODEL_LATENCY_S = 0.15

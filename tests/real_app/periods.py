@@ -12,7 +12,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from deployment import LogFile
-from json_server import Json
+from server import Json
 
 SECOND_NS = 10**9
 

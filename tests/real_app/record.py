@@ -11,9 +11,10 @@ from dataclasses import asdict
 from pathlib import Path
 
 from commands import run
-from json_server import Json, Response, serving_json
+from json_server import Response, serving_json
 from scenario import Load, run_scenario
 from scrubber import Scrubber, leftover_names, leftover_paths
+from server import Json
 from services import PRICES, SOURCES, VENV, Exporter
 
 RECORDING = Path(__file__).resolve().parent / "recording"

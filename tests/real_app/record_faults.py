@@ -1,6 +1,6 @@
 """Breaks the running application, and records its logs and spans for `score.py`.
 
-    sh tests/real_app/with-packages.sh tests/real_app/record_faults.py target/faults
+    PYTHONPATH=tests/harness python3 tests/real_app/record_faults.py target/faults
 
 The folder gets NAME.logs.jsonl.xz and NAME.spans.jsonl.xz for each baseline and each case, and the
 right answers in cases.json.
@@ -18,11 +18,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from cases import CASES, USUAL_DEMAND, Case
+from commands import poll
 from crowd import Crowd, Demand
 from deployment import deployed
-from json_server import Json, Response, serving_json
+from json_server import Response, serving_json
 from periods import Period, read_lines, write_period
-from processes import Process, poll, running
+from processes import Process, running
+from server import Json
 from services import Exporter
 
 # After a start or a repair, connections and caches fill for this long.

@@ -10,10 +10,11 @@ from pathlib import Path
 
 import infrastructure
 import mocks
+from commands import poll
 from json_server import serving_json
 from ledger import Entry
 from ports import Ports
-from processes import free_ports, poll, running
+from processes import free_ports, running
 from services import Exporter, Release, Services
 from traffic import Driver
 

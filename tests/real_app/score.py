@@ -1,6 +1,6 @@
 """Scores trees and root causes on a recording of `record_faults.py`.
 
-    python3 tests/real_app/score.py FOLDER PROGRAM [WORD...]
+    PYTHONPATH=tests/harness python3 -B tests/real_app/score.py FOLDER PROGRAM [WORD...]
 
 Each part goes to a fresh server twice: with its spans, and as logs without trace and span ids.
 Words select the cases that have one of them in their name. The word `trees` selects the trees.
@@ -14,10 +14,9 @@ from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-
-from recorded import Json, Recording, replaying  # noqa: E402
-from trees import describe, right_trees, tree_of_journey  # noqa: E402
+from recorded import Recording, replaying
+from server import Json
+from trees import describe, right_trees, tree_of_journey
 
 # Nobody knows when an incident began, so the question covers healthy time too.
 QUESTION_S = 180

@@ -5,8 +5,8 @@ import re
 import socket
 from dataclasses import astuple
 
-from json_server import Json
 from ports import Ports
+from server import Json
 
 HOST = "node-1"
 # The attributes that get a fixed value.

@@ -1,18 +1,16 @@
 """Describes the instrumented services: `shop`, `worker` and `prices`."""
 
-import os
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from commands import Argument
+from commands import TOOLS, WAIT_S, Argument
 from ports import Ports
-from processes import TIMEOUT_S, Process
+from processes import Process
 
 SOURCES = Path(__file__).resolve().parent / "app"
-# with-packages.sh installs these folders.
-VENV = Path(os.environ["REAL_APP_VENV"])
-PRICES = Path(os.environ["REAL_APP_PRICES"])
+VENV = TOOLS / "real-app"
+PRICES = TOOLS / "prices"
 
 # These detectors read only the own process and host. The default of Node.js also asks the metadata
 # addresses of four clouds.
@@ -58,9 +56,7 @@ class Services:
         """Create the tables and their rows, without instrumentation."""
         command: list[Argument] = [VENV / "bin/python", "-m", "shop.seed"]
         variables = self._django_variables()
-        subprocess.run(
-            command, env=variables, stdout=subprocess.PIPE, timeout=TIMEOUT_S, check=True
-        )
+        subprocess.run(command, env=variables, stdout=subprocess.PIPE, timeout=WAIT_S, check=True)
 
     def shop(self, release: Release) -> Process:
         """Describe Django in Gunicorn."""

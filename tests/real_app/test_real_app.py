@@ -2,9 +2,9 @@
 
 from collections import Counter
 
-from api import Api
 from ledger import Entry
 from scenario import RELEASES
+from server import Server
 from traffic import LATEST, ORDER, QUOTE
 
 BUGGY_VERSION = RELEASES[-1].version
@@ -17,7 +17,7 @@ def test_only_the_second_release_fails(ledger: list[Entry]) -> None:
     assert limited == {BUGGY_VERSION}
 
 
-def test_each_request_is_one_journey(api: Api, ledger: list[Entry]) -> None:
+def test_each_request_is_one_journey(api: Server, ledger: list[Entry]) -> None:
     for entry in ledger:
         journey = api.get(f"journey/{entry.request_id}")
         assert journey["request_ids"] == [entry.request_id], entry
@@ -32,14 +32,14 @@ def test_each_request_is_one_journey(api: Api, ledger: list[Entry]) -> None:
         assert f"{entry.method} {entry.route}" in names, entry
 
 
-def test_nginx_stands_above_the_shop(api: Api, ledger: list[Entry]) -> None:
+def test_nginx_stands_above_the_shop(api: Server, ledger: list[Entry]) -> None:
     for entry in ledger:
         nodes = api.get(f"journey/{entry.request_id}")["nodes"]
         top = [(node["depth"], node["service"]) for node in nodes if node["depth"] <= 1]
         assert top == [(0, "nginx"), (1, "shop")], entry
 
 
-def test_a_journey_has_the_services_of_its_route(api: Api, ledger: list[Entry]) -> None:
+def test_a_journey_has_the_services_of_its_route(api: Server, ledger: list[Entry]) -> None:
     for entry in ledger:
         journey = api.get(f"journey/{entry.request_id}")
         services = {service["name"] for service in journey["services"]}
@@ -48,17 +48,17 @@ def test_a_journey_has_the_services_of_its_route(api: Api, ledger: list[Entry]) 
             assert "prices" in services, entry
 
 
-def test_requests_are_counted_by_route_and_status(api: Api, ledger: list[Entry]) -> None:
+def test_requests_are_counted_by_route_and_status(api: Server, ledger: list[Entry]) -> None:
     rows = api.rows("service:shop has:http.route | count() by http.route, http.status_code")
     counts = {(route, int(status)): count for route, status, count in rows}
     assert counts == Counter((entry.route, entry.status) for entry in ledger)
 
 
-def test_nginx_has_one_line_for_each_request(api: Api, ledger: list[Entry]) -> None:
+def test_nginx_has_one_line_for_each_request(api: Server, ledger: list[Entry]) -> None:
     assert api.count("service:nginx") == len(ledger)
 
 
-def test_tokens_add_up(api: Api, ledger: list[Entry]) -> None:
+def test_tokens_add_up(api: Server, ledger: list[Entry]) -> None:
     completions = [entry.completion for entry in ledger if entry.completion]
     input_tokens = sum(completion.input_tokens for completion in completions)
     output_tokens = sum(completion.output_tokens for completion in completions)
@@ -66,17 +66,17 @@ def test_tokens_add_up(api: Api, ledger: list[Entry]) -> None:
     assert api.rows(query) == [[input_tokens, output_tokens]]
 
 
-def test_each_key_error_is_a_failed_span(api: Api, ledger: list[Entry]) -> None:
+def test_each_key_error_is_a_failed_span(api: Server, ledger: list[Entry]) -> None:
     failures = sum(entry.status == 500 for entry in ledger)
     assert api.count("service:shop kind:span exception.type:KeyError") == failures
 
 
-def test_each_rate_limit_fails_a_task(api: Api, ledger: list[Entry]) -> None:
+def test_each_rate_limit_fails_a_task(api: Server, ledger: list[Entry]) -> None:
     failures = sum(map(_is_rate_limited, ledger))
     assert api.count("service:worker celery.action:run has:error") == failures
 
 
-def test_the_second_release_repeats_a_statement(api: Api, ledger: list[Entry]) -> None:
+def test_the_second_release_repeats_a_statement(api: Server, ledger: list[Entry]) -> None:
     for entry in (entry for entry in ledger if entry.route == LATEST.pattern):
         nodes = api.get(f"journey/{entry.request_id}")["nodes"]
         statements = Counter(
@@ -85,24 +85,24 @@ def test_the_second_release_repeats_a_statement(api: Api, ledger: list[Entry]) -
         assert max(statements.values()) == (40 if entry.version == BUGGY_VERSION else 1), entry
 
 
-def test_the_worker_calls_redis_outside_of_requests(api: Api) -> None:
+def test_the_worker_calls_redis_outside_of_requests(api: Server) -> None:
     heartbeats = api.get("search", q="service:worker kind:span name:PUBLISH")["records"]
     assert heartbeats
     assert not any(span.get("parent_span_id") for span in heartbeats)
 
 
-def test_calls_name_the_repeated_statement(api: Api) -> None:
+def test_calls_name_the_repeated_statement(api: Server) -> None:
     calls = api.get("services/calls", q="service:shop")["calls"]
     repeated = [(call["label"], call["target_kind"]) for call in calls if call["repeated"]]
     assert repeated == [("SELECT shop_category", "database")]
 
 
-def test_each_kind_of_target_is_told_apart(api: Api) -> None:
+def test_each_kind_of_target_is_told_apart(api: Server) -> None:
     kinds = Counter(target["kind"] for target in api.get("services/calls")["targets"])
     assert kinds == {"database": 1, "cache": 1, "queue": 1, "model": 1, "endpoint": 2}
 
 
-def test_each_service_sends_logs(api: Api) -> None:
+def test_each_service_sends_logs(api: Server) -> None:
     rows = api.rows("kind:log | count() by service")
     assert {service for service, _ in rows} == {"nginx", "prices", "shop", "worker"}
 

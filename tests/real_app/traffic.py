@@ -7,8 +7,8 @@ from http.client import HTTPConnection
 from random import Random
 from urllib.parse import urlencode
 
+from commands import WAIT_S
 from ledger import Entry
-from processes import TIMEOUT_S
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ class Driver:
         headers = {"User-Agent": "shop-app/5.1", "Cookie": self._cookie}
         if form:
             headers["Content-Type"] = "application/x-www-form-urlencoded"
-        with closing(HTTPConnection("localhost", self._port, timeout=TIMEOUT_S)) as connection:
+        with closing(HTTPConnection("localhost", self._port, timeout=WAIT_S)) as connection:
             connection.request(route.method, path, urlencode(form) or None, headers)
             response = connection.getresponse()
             response.read()

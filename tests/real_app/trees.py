@@ -6,7 +6,7 @@ A tree is the set of calls between different services. The call from outside has
 from collections import defaultdict
 from typing import NamedTuple
 
-from recorded import Json
+from server import Json
 
 OUTSIDE = ""
 # The proxy has no spans. It calls the service of the root span.

@@ -6,7 +6,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,7 +17,8 @@ TOOLCHAIN_FILE = Path(".config/ci-toolchain")
 DEMO_FEATURES = ["--no-default-features", "--features=ui"]
 # As in `PASS [   1.234s] (  7/900) needle::e2e search::words`.
 NEXTEST_RESULT = re.compile(r" *(?:PASS|LEAK|FAIL|TIMEOUT) \[ *([\d.]+)s\] (?:\(.*?\) )?(.+)")
-LIBTEST_RESULT = re.compile(r"test \S+ .*\.\.\. (ok|FAILED)")
+# tests/tools.sh installs cargo-nextest there, unless the machine has it.
+OWN_NEXTEST = Path(os.environ.get("CARGO_TARGET_DIR", "target"), "tools/nextest/bin").resolve()
 
 
 class StepError(Exception):
@@ -79,21 +79,36 @@ def artifacts(*arguments: str) -> Iterator[tuple[Path, str]]:
         print(f"note: warnings are errors only with Rust {pinned}, which CI uses")
 
 
-def test(targets: list[str], arguments: list[str], seconds: dict[str, float]) -> None:
-    """Runs tests. With cargo-nextest, it adds the time of each to `seconds`."""
+def list_tests(selection: list[str]) -> list[str]:
+    """Returns the names of the tests that these arguments of cargo-nextest select."""
+    command = nextest("list", *selection, "--message-format=json", "--cargo-quiet")
+    programs = json.loads("".join(lines(command)))["rust-suites"]
+    return [
+        f"{program} {name}"
+        for program, suite in programs.items()
+        for name, case in suite["testcases"].items()
+        if case["filter-match"]["status"] == "matches"
+    ]
+
+
+def test(selections: list[list[str]], seconds: dict[str, float]) -> None:
+    """Runs cargo-nextest for each selection, and adds the time of each test to `seconds`."""
     # Many tests wait for a server, a timer or a disk.
     os.environ.setdefault("NEXTEST_TEST_THREADS", str((os.cpu_count() or 1) + 2))
-    runner = ["nextest", "run"] if shutil.which("cargo-nextest") else ["test"]
-    options = ["--locked", "--no-fail-fast", "--color=never"]
-    command = [*CARGO, *runner, *targets, *options, "--", *arguments]
-    any_ran = False
-    for line in lines(command, stderr=subprocess.STDOUT):
-        print(line, end="")
-        if result := NEXTEST_RESULT.match(line):
-            seconds[result[2]] = float(result[1])
-        any_ran |= bool(result or LIBTEST_RESULT.match(line))
-    if not any_ran:
+    tests_before = len(seconds)
+    for selection in selections:
+        command = nextest("run", *selection, "--no-fail-fast", "--no-tests=pass", "--color=never")
+        for line in lines(command, stderr=subprocess.STDOUT):
+            print(line, end="")
+            if result := NEXTEST_RESULT.match(line):
+                seconds[result[2]] = float(result[1])
+    if len(seconds) == tests_before:
         raise StepError("no test has run")
+
+
+def nextest(*arguments: str) -> list[str]:
+    path = f"PATH={os.environ['PATH']}{os.pathsep}{OWN_NEXTEST}"
+    return ["env", path, *CARGO, "nextest", *arguments, "--locked"]
 
 
 def lines(command: list[str], stderr: int | None = None) -> Iterator[str]:

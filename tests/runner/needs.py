@@ -1,31 +1,25 @@
-"""Decides which tests a goal of make runs on this machine.
-
-A need is a program or a right that some machines lack. rust_sources.py finds those of each test.
-A test belongs to one goal: `test`, unless one of its needs names another. That goal runs it where
-its needs are met.
-"""
+"""Lists the needs: the programs and rights that some machines lack, and the tests that use them."""
 
 import functools
 import os
 import subprocess
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-
-from rust_sources import Test, tests_below
 
 
 @dataclass(frozen=True)
 class Need:
     # A shell command that succeeds where the need is met.
-    probe: str = "true"
+    probe: str
+    # The Rust tests that are skipped without it, as a filterset of cargo-nextest.
+    tests: str = ""
     # What to do about a need that has no package.
     remedy: str = ""
     # Its package on Debian.
     package: str = ""
     # Its component of rustup. A package of the system may belong to another version of Rust.
     component: str = ""
-    # The goal of make that runs its tests.
+    # `test` for a need of all goals, or else the only one that has it.
     goal: str = "test"
     # With the variable CI, any other need that is not met is a failure.
     may_lack_in_ci: bool = False
@@ -40,6 +34,10 @@ def any_of(*programs: str) -> str:
     """Returns a probe for programs, each a name on the PATH or a pattern of paths."""
     found = 'test -x "$(command -v "$p")"'
     return f"for p in {' '.join(programs)}; do {found} && exit; done"
+
+
+def for_root(probe: str, tests: str, where: str) -> Need:
+    return Need(probe, tests, f"run as root, {where}", may_lack_in_ci=True)
 
 
 def for_interop(probe: str, package: str) -> Need:
@@ -70,20 +68,51 @@ BROWSERS = [
 OS_RELEASE = Path("/etc/os-release")
 IS_DEBIAN = OS_RELEASE.exists() and b"ID=debian" in OS_RELEASE.read_bytes().splitlines()
 
+CAMPAIGN = "binary(cluster) & test(/^campaign::/)"
+IN_BROWSER = """binary(e2e) & (test(/^ui::/) - test(_strict_policy) - test(_its_budget)
+    | test(oidc_provider) | test(hostile_text::browser::))"""
+READING_PROC = """binary(cluster) & test(/^costs::(catalog_size::a_new_shard|roles::)/)
+    | binary(fault_injection) & (test(long_log::) | test(a_flood_))
+    | binary(e2e) & (test(/::(otlp_(09|23|27)|fault_68)_/) | test(hostile::expensive_queries_)
+        | test(/^edge_cases::(a_tail_that_is_not_read|the_number_of_open_files)_/)
+        | test(a_record_of_the_largest_size_)
+        | test(/^query_budget::.*_(is|are)_refused_/))"""
+IN_TERMINAL = """binary(e2e) & (test(/^terminal::/) | test(/^reading::a_re(cord_fits|quest_is)_/)
+    | test(_in_100_columns) | test(a_folder_without_permission_))"""
+ON_FUSE = """binary(fault_injection)
+    & (not test(::) | test(/^errors::.*(failed_sync|interrupted_writes|stalled_disk)/))"""
+ON_TMPFS = "binary(fault_injection) & test(/^errors::.*(full_disk|filled|free_inodes)/)"
+AS_OTHER_USER = "test(other_users::only_root_)"
+ON_PUBLIC_DATA = """package(needle-ingest) | package(needle-query) | binary(fuzz)
+    | test(/^(failures_in_public_data|lost_spans|nezha|openstack|traces)::/)
+    | test(_files_of_zipkin)"""
+
 NEEDS = {
     "PostgreSQL": Need(
-        any_of("postgres", "/usr/lib/postgresql/*/bin/postgres"), package="postgresql"
+        any_of("postgres", "/usr/lib/postgresql/*/bin/postgres"),
+        "binary(cluster)",
+        package="postgresql",
     ),
-    "PgBouncer": Need(any_of("pgbouncer", "/usr/sbin/pgbouncer"), package="pgbouncer"),
-    "nginx": Need(any_of("nginx", "/usr/sbin/nginx"), package="nginx"),
+    # The S3 server is a Python package.
+    "venv": Need("python3 -m ensurepip --version", "binary(cluster)", package="python3-venv"),
+    "PgBouncer": Need(
+        any_of("pgbouncer", "/usr/sbin/pgbouncer"),
+        f"{CAMPAIGN} | test(_behind_a_pooler_)",
+        package="pgbouncer",
+    ),
+    "nginx": Need(any_of("nginx", "/usr/sbin/nginx"), "test(_behind_nginx_)", package="nginx"),
     "Chromium": Need(
         any_of('"$CHROMIUM"', *BROWSERS),
+        IN_BROWSER,
         package="chromium-headless-shell" if IS_DEBIAN else "chromium",
     ),
-    "less": Need(any_of("less"), package="less"),
-    "curl": Need(any_of("curl"), package="curl"),
-    "openssl": Need(any_of("openssl"), package="openssl"),
-    "venv": Need("python3 -m ensurepip --version", package="python3-venv"),
+    "less": Need(any_of("less"), "test(_through_the_pager)", package="less"),
+    "curl": Need(any_of("curl"), f"{CAMPAIGN} | {AS_OTHER_USER}", package="curl"),
+    "openssl": Need(
+        any_of("openssl"),
+        "binary(cluster) & test(/^(google::|addresses::(each_sslmode|certificates)_)/)",
+        package="openssl",
+    ),
     "Clippy": Need("clippy-driver --version", component="clippy"),
     "rustfmt": Need("${CARGO:-cargo} fmt --version", component="rustfmt"),
     "headless shell": Need(
@@ -94,14 +123,34 @@ NEEDS = {
     # With these two, the build links the OpenSSL of the system.
     "libssl": Need("pkg-config --exists openssl", package="libssl-dev", only_saves_time=True),
     "pkg-config": Need(any_of("pkg-config"), package="pkg-config", only_saves_time=True),
-    "FUSE": Need(f": <>/dev/fuse; {MOUNT}", "run as root, with /dev/fuse", may_lack_in_ci=True),
-    "tmpfs": Need(MOUNT, "run as root, outside a container", may_lack_in_ci=True),
-    "cgroups": Need(CGROUP, "run as root, outside a container", may_lack_in_ci=True),
-    "root": Need('test "$(id -u)" = 0', "run as root", may_lack_in_ci=True),
-    "systemd": Need("systemd-analyze --version", package="systemd", may_lack_in_ci=True),
-    "git": Need("test -e .git && git rev-parse HEAD", "use a clone", may_lack_in_ci=True),
-    "util-linux": Need("script --version && setpriv --version", "install util-linux"),
-    "Linux": Need("test -e /proc/self/status", "run on Linux, with /proc"),
+    "FUSE": for_root(f": <>/dev/fuse; {MOUNT}", ON_FUSE, "with /dev/fuse"),
+    "tmpfs": for_root(MOUNT, ON_TMPFS, "outside a container"),
+    "cgroups": for_root(
+        CGROUP, "binary(process_kill) - test(/^kills_lose_/)", "outside a container"
+    ),
+    "root": Need(
+        'test "$(id -u)" = 0',
+        f"{AS_OTHER_USER} | test(/^folder_owner::(all_that_root|the_next_command|a_link)_/)",
+        "run as root",
+        may_lack_in_ci=True,
+    ),
+    "systemd": Need(
+        "systemd-analyze --version",
+        "test(_system_calls_of_its_unit)",
+        package="systemd",
+        may_lack_in_ci=True,
+    ),
+    "git": Need(
+        "test -e .git && git rev-parse HEAD",
+        "test(deploy::the_version_names_)",
+        "use a clone",
+        may_lack_in_ci=True,
+    ),
+    "util-linux": Need("script --version && setpriv --version", IN_TERMINAL, "install util-linux"),
+    "Linux": Need("test -e /proc/self/status", READING_PROC, "run on Linux, with /proc"),
+    "public data": Need(
+        'test -d "$INTEROP_DATA"', ON_PUBLIC_DATA, "set DATA to its folder", goal="interop"
+    ),
     # `make interop` does not start without these.
     "Java": for_interop(any_of("javac"), "default-jdk-headless"),
     "logback": for_interop("ls /usr/share/java/logback-classic.jar", "liblogback-java"),
@@ -138,57 +187,18 @@ NEEDS = {
     "glibc for Arm": Need(
         "ls /usr/aarch64-linux-gnu/lib/libc.so.6", package="libc6-arm64-cross", goal="cross"
     ),
-    # tests/tools.sh installs them.
-    "outside clients": Need(goal="interop"),
-    "object stores": Need(goal="interop"),
-    "public data": Need('test -d "$INTEROP_DATA"', "set DATA to its folder", goal="interop"),
-    "a released program": Need(goal="upgrade"),
-    "soak": Need(goal="soak"),
 }
 
 
-@dataclass
-class Selection:
-    # For the test programs. cargo-nextest accepts the same ones.
-    arguments: list[str]
-    # The names of the tests and steps that do not run, by reason.
-    skipped: dict[str, list[str]] = field(default_factory=dict)
-    # The needs that they lack.
-    missing: set[str] = field(default_factory=set)
-
-    def report_missing(self, name: str, missing: list[str]) -> None:
-        """Notes that a test or a step lacks some needs."""
-        remedy = NEEDS[missing[0]].remedy
-        reason = f"needs {missing[0]}: {remedy}" if remedy else f"needs {missing[0]}"
-        self.skipped.setdefault(reason, []).append(name)
-        self.missing.update(missing)
+def missing_for(goal: str) -> list[str]:
+    """Lists the needs of a goal's Rust tests that this machine does not meet."""
+    used = [name for name, need in NEEDS.items() if need.tests and need.goal in ("test", goal)]
+    return [name for name in used if not is_met(name)]
 
 
-def select(goal: str, folders: list[Path], only: Sequence[str] = ()) -> Selection:
-    """Selects the tests of a goal among those in some folders.
-
-    `only` limits the report to the names with one of its texts, unless a need is required.
-    """
-    selection = Selection(["--include-ignored" if goal == "test" else "--ignored"])
-    for test in marked_tests(folders):
-        name = test.full_name()
-        is_wanted = not only or any(text in name for text in only)
-        if goal_of(test) != goal:
-            # Only `make test` lists the tests of the other goals.
-            if goal == "test" and is_wanted:
-                selection.skipped.setdefault(f"run `make {goal_of(test)}`", []).append(name)
-        elif missing := [need for need in test.needs if not is_met(need)]:
-            if is_wanted or any(is_required(need) for need in missing):
-                selection.report_missing(name, missing)
-        else:
-            continue
-        selection.arguments += ["--skip", test.name]
-    return selection
-
-
-def goal_of(test: Test) -> str:
-    goals = (NEEDS[need].goal for need in test.needs)
-    return next((goal for goal in goals if goal != "test"), "test")
+def reason(need: str) -> str:
+    remedy = NEEDS[need].remedy
+    return f"needs {need}: {remedy}" if remedy else f"needs {need}"
 
 
 @functools.cache
@@ -200,17 +210,3 @@ def is_met(need: str) -> bool:
 def is_required(need: str) -> bool:
     is_required_in_ci = bool(os.environ.get("CI")) and not NEEDS[need].may_lack_in_ci
     return is_required_in_ci or bool(os.environ.get("NO_SKIPS"))
-
-
-def marked_tests(folders: list[Path]) -> list[Test]:
-    """Finds the tests that have needs, and fails if no goal would run some test."""
-    tests = [test for folder in folders for test in tests_below(folder)]
-    marked = [test for test in tests if test.needs]
-    for test in marked:
-        if unknown := [need for need in test.needs if need not in NEEDS]:
-            raise SystemExit(f"{test.name} needs {unknown[0]!r}: add it to tests/runner/needs.py")
-        # `--skip` leaves out each test whose name contains the text.
-        for other in tests:
-            if test.name in other.name and test.needs != other.needs:
-                raise SystemExit(f"skipping {test.name} would skip {other.name}: rename one")
-    return marked

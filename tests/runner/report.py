@@ -1,10 +1,10 @@
 """Prints the times of a run, what it has skipped, and the command that installs the rest."""
 
+import sys
 from collections import defaultdict
 from dataclasses import dataclass, field
-from pathlib import Path
 
-import rust_sources
+import needs
 import system_packages
 
 SLOWEST_TESTS = 20
@@ -20,6 +20,22 @@ class Report:
     # The needs that they lack.
     missing: set[str] = field(default_factory=set)
 
+    def skip(self, reason: str, names: list[str]) -> None:
+        if names:
+            self.skipped.setdefault(reason, []).extend(names)
+
+    def lack(self, need: str, names: list[str]) -> None:
+        """Notes that tests or steps do not run, because a need is not met."""
+        if names:
+            self.skip(needs.reason(need), names)
+            self.require(need)
+
+    def require(self, need: str) -> None:
+        """Notes a missing need, and exits if no test may be skipped for it."""
+        self.missing.add(need)
+        if needs.is_required(need):
+            sys.exit(f"\nerror: with CI or NO_SKIPS set, the tests need {need}")
+
     def show(self) -> None:
         if self.test_seconds:
             show_times("Slowest tests", dict(longest_first(self.test_seconds)[:SLOWEST_TESTS]))
@@ -34,24 +50,23 @@ class Report:
         print(system_packages.advice(self.missing), end="")
 
     def suite_seconds(self) -> dict[str, float]:
-        """Sums the times of the tests by test program. Those with a browser count apart."""
-        e2e = rust_sources.tests_below(Path("tests/e2e"))
-        in_browser = {test.full_name() for test in e2e if "Chromium" in test.needs}
         sums: dict[str, float] = defaultdict(float)
         for test, seconds in self.test_seconds.items():
-            program, _, name = test.partition(" ")
-            suite = program.split("::")[-1].removeprefix("needle-")
-            sums["e2e in a browser" if f"{suite}::{name}" in in_browser else suite] += seconds
+            sums[suite_name(test)] += seconds
         return sums
+
+
+def suite_name(test: str) -> str:
+    return test.split()[0].split("::")[-1].removeprefix("needle-")
 
 
 def summary(names: list[str]) -> str:
     """Names steps and a single test. It only counts several tests."""
-    steps = [name for name in names if "::" not in name]
-    tests = [name for name in names if "::" in name]
+    steps = [name for name in names if not name.startswith("needle")]
+    tests = [name for name in names if name.startswith("needle")]
     if len(tests) <= 1:
         return ", ".join(names)
-    suites = sorted({test.split("::")[0] for test in tests})
+    suites = sorted({suite_name(test) for test in tests})
     place = " and ".join(suites) if len(suites) <= 2 else f"{len(suites)} suites"
     return ", ".join([*steps, f"{len(tests)} tests of {place}"])
 

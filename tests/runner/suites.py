@@ -6,51 +6,30 @@ selects the whole workspace, or the packages that ask for the same features.
 """
 
 import json
+import os
 import subprocess
-from dataclasses import dataclass
-from pathlib import Path
 
 from cargo import CARGO
 
 PROGRAM = "needle"
 # They depend on everything, and `--benches` selects only the empty library of the last one.
 FEATURE_PACKAGES = [PROGRAM, "needle-fuzz", "needle-test-support", "needle-same-build"]
+ALL = ["--workspace", "--tests"]
 
 
-@dataclass(frozen=True)
-class Suite:
-    # The packages and targets, as arguments of Cargo.
-    arguments: list[str]
-    # The folders with the sources of its tests.
-    folders: list[Path]
-
-
-ALL = Suite(
-    ["--workspace", "--tests"],
-    [Path(folder) for folder in ("ingest", "query", "src", "storage", "tests", "web/src")],
-)
-
-
-def named(name: str) -> Suite:
-    """Finds a test program such as `e2e`, or the unit tests of a crate such as `storage`."""
-    suites = by_name()
-    if name not in suites:
-        raise SystemExit(f"unknown suite {name!r}: set IN to one of {', '.join(sorted(suites))}")
-    return suites[name]
-
-
-def by_name() -> dict[str, Suite]:
+def named(name: str) -> list[str]:
+    """Returns Cargo's arguments for a test program such as `e2e`, or a crate such as `storage`."""
     listing = subprocess.check_output([*CARGO, "metadata", "--no-deps", "--format-version=1"])
     suites = {}
     for package in json.loads(listing)["packages"]:
         for target in package["targets"]:
-            folders = [Path(target["src_path"]).parent]
             if target["kind"] == ["test"]:
-                suites[target["name"]] = Suite(["--workspace", "--test", target["name"]], folders)
+                suites[target["name"]] = ["--workspace", "--test", target["name"]]
             elif target["kind"] == ["lib"] and target["test"]:
-                name = package["name"].removeprefix(f"{PROGRAM}-")
-                suites[name] = Suite(unit_tests_of(package["name"]), folders)
-    return suites
+                suites[package["name"].removeprefix(f"{PROGRAM}-")] = unit_tests_of(package["name"])
+    if name not in suites:
+        raise SystemExit(f"unknown suite {name!r}: set IN to one of {', '.join(sorted(suites))}")
+    return [*suites[name], "--release"] if os.environ.get("PROFILE") == "release" else suites[name]
 
 
 def unit_tests_of(package: str) -> list[str]:

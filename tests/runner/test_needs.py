@@ -13,9 +13,9 @@ from io import StringIO
 from pathlib import Path
 from unittest.mock import patch
 
-import rust_sources
+import tomllib
+
 import system_packages
-from report import Report
 
 
 class Machine(unittest.TestCase):
@@ -23,7 +23,7 @@ class Machine(unittest.TestCase):
 
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ("make", "sed", "sh"):
+        for name in ("make", "realpath", "sed", "sh"):
             (self.folder / name).symlink_to(shutil.which(name) or name)
         self.enterContext(patch.dict(os.environ, {"PATH": str(self.folder)}, clear=True))
         self.user = self.enterContext(patch("os.geteuid", return_value=1000))
@@ -77,8 +77,8 @@ class Toolchain(Machine):
         assert not self.errors("dist", "PROGRAM=needle")
 
     def test_a_comparison_refuses_an_unknown_profile_before_any_build(self) -> None:
-        for goal in ("base", "bench-quick", "bench"):
-            errors = self.errors(goal, "PROFILE=x", "BASE=needle", "RELEASE=needle")
+        for name in ("base", "quick", ""):
+            errors = self.errors("bench", f"IN={name}", "PROFILE=x", "BASE=needle")
             assert errors == "PROFILE=x is not supported: use dev, tuning or release"
         assert not re.search("cargo (bench|build|test)", self.calls())
 
@@ -117,9 +117,8 @@ class Runner(Machine):
         self.remove("sh")
         for name in ("sh", "cargo", "python3"):
             self.provide(name)
-        self.enterContext(
-            patch("cargo.test", lambda _, words, __: subprocess.call(["cargo", *words]))
-        )
+        self.run_tests = self.enterContext(patch("cargo.test"))
+        self.enterContext(patch("cargo.list_tests", return_value=["needle::cluster a"] * 2))
         self.enterContext(patch("cargo.CARGO", ["cargo"]))
         self.enterContext(patch("cargo.build_with_demo"))
         self.enterContext(patch("sys.argv", ["runner", "test"]))
@@ -128,13 +127,14 @@ class Runner(Machine):
     def test_the_rest_runs_and_the_last_line_installs_what_is_missing(self) -> None:
         self.lack("PostgreSQL", "PgBouncer", "venv", "Clippy", "rustfmt", "FUSE", "libssl")
         self.make_test()
-        assert "--skip a_cluster_answers_as_one_machine" in self.calls()
-        assert "--skip long_output_goes_through_the_pager" not in self.calls()
+        [selection] = self.run_tests.call_args.args[0]
+        assert selection[-1].startswith("--filterset=all() - (binary(cluster))")
+        assert "pager" not in selection[-1]
         assert not re.search("cargo fmt|lint-python", self.calls())
         assert " tests of cluster (needs PostgreSQL)" in self.output.getvalue()
         assert self.output.getvalue().endswith(
             "  sudo apt-get update && sudo apt-get install --no-install-recommends "
-            "postgresql pgbouncer python3-venv && rustup component add clippy rustfmt\n"
+            "postgresql python3-venv pgbouncer && rustup component add clippy rustfmt\n"
         )
 
     def test_apt_is_not_offered_for_a_component_of_rust(self) -> None:
@@ -168,31 +168,11 @@ class Runner(Machine):
         assert self.calls().endswith("--no-install-recommends libssl-dev nginx\n")
 
 
-class Sources(unittest.TestCase):
-    def test_a_test_has_the_needs_of_the_functions_that_it_calls(self) -> None:
-        source = (
-            '#[test]\n#[ignore = "needs soak"]\nfn a() {\n    filled();\n}\n'
-            "#[test]\nfn b() {\n    Cluster::on_files();\n}\n"
-            "fn filled() {\n    Cluster::start();\n}\n"
-        )
-        tests = rust_sources.tests_in(Path("tests/cluster/x.rs"), source)
-        assert [test.needs for test in tests] == [("soak", "PostgreSQL", "venv"), ("PostgreSQL",)]
-
-    def test_each_use_matches_a_test(self) -> None:
-        tests = rust_sources.tests_below(Path("tests"))
-        for use in rust_sources.USES:
-            below = [test for test in tests if test.path.is_relative_to(use.path)]
-            assert any(use.need in test.needs for test in below), use
-
-    def test_the_time_of_browser_tests_counts_apart(self) -> None:
-        seconds = {
-            "needle::e2e ui::the_ui_works_behind_nginx_below_a_path": 8.0,
-            "needle::e2e ui::the_built_ui_fits_its_budget": 4.0,
-            "needle::e2e search::words": 2.0,
-            "needle-storage wal::tests::words": 1.0,
-        }
-        sums = Report(test_seconds=seconds).suite_seconds()
-        assert sums == {"e2e in a browser": 8, "e2e": 6, "storage": 1}
+class Profiles(unittest.TestCase):
+    def test_an_ignored_test_runs_in_soak_unless_it_runs_in_interop(self) -> None:
+        profiles = tomllib.loads(Path(".config/nextest.toml").read_text())["profile"]
+        interop = profiles["interop"]["default-filter"]
+        assert profiles["soak"]["default-filter"].startswith(f"not ({interop}")
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@ Each program exports its spans. Only pino logs the request id, among the headers
 """
 
 import json
-import os
 from contextlib import closing
 from dataclasses import dataclass
 from enum import Enum
@@ -12,12 +11,11 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 from collector import send_pod_lines
-from commands import Argument
-from needle import Needle
-from processes import TIMEOUT_S, Process, free_ports, poll, running
+from commands import TOOLS, WAIT_S, Argument, poll
+from processes import Process, free_ports, running
+from server import Server
 
 PROGRAMS = Path(__file__).resolve().parent / "programs"
-TOOLS = Path(os.environ["TOOLS"])
 
 
 @dataclass(frozen=True)
@@ -56,7 +54,7 @@ class Way(Enum):
 class Chain:
     """The three services, and where their records go."""
 
-    needle: Needle
+    needle: Server
     folder: Path
     way: Way
 
@@ -164,6 +162,6 @@ def _has_routes(port: int) -> bool:
 
 
 def _status(port: int, target: str, request_id: str) -> int:
-    with closing(HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
+    with closing(HTTPConnection("127.0.0.1", port, timeout=WAIT_S)) as connection:
         connection.request("GET", target, headers={"X-Request-Id": request_id})
         return connection.getresponse().status

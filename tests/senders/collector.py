@@ -7,14 +7,13 @@ import json
 import random
 import time
 
-from json_server import Json
-from needle import Needle
+from server import Json, Server
 
 BATCH_LINES = 10
 POD_UID = "0b6e1c52-7d3a-4f89-a2c4-91e5d8f7036b"
 
 
-def send_pod_lines(needle: Needle, workload: str, lines: list[str]) -> None:
+def send_pod_lines(needle: Server, workload: str, lines: list[str]) -> None:
     """Send each line as the body of an OTLP log without a severity."""
     pod = f"{workload}-7d9f8b6c54-x2x4q"
     resource = {

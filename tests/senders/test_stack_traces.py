@@ -8,9 +8,9 @@ import pytest
 
 from chain import PROGRAMS, REQUESTS, TOOLS
 from collector import send_pod_lines
-from commands import run
-from needle import Needle, empty_server
-from processes import free_ports, poll
+from commands import poll, run
+from processes import free_ports
+from server import Server, serving
 
 SERVICE = "orders"
 # All their lines fit into the default buffer of a UDP socket.
@@ -35,15 +35,13 @@ def output() -> str:
 
 
 @pytest.fixture(scope="module", params=[*DRIVER_OPTIONS, "collector"])
-def needle(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, output: str
-) -> Iterator[Needle]:
+def needle(request: pytest.FixtureRequest, output: str) -> Iterator[Server]:
     sender = request.param
     driver = sender.removesuffix("-default")
     address = f"127.0.0.1:{free_ports(1)[0]}"
     flags = [LISTENER_FLAGS[driver], address] if driver in LISTENER_FLAGS else []
 
-    with empty_server(tmp_path_factory.mktemp(sender), *flags) as server:
+    with serving(*flags) as server:
         if sender == "collector":
             send_pod_lines(server, SERVICE, output.splitlines())
         else:
@@ -53,12 +51,12 @@ def needle(
         yield server
 
 
-def test_each_line_is_stored_once_with_its_service(needle: Needle, output: str) -> None:
+def test_each_line_is_stored_once_with_its_service(needle: Server, output: str) -> None:
     stored = needle.output("grep", "-o", "line", "--limit=0", "--service", SERVICE)
     assert Counter(stored.splitlines()) == Counter(output.splitlines())
 
 
-def test_a_journey_has_each_line_of_its_stack_trace(needle: Needle, output: str) -> None:
+def test_a_journey_has_each_line_of_its_stack_trace(needle: Server, output: str) -> None:
     # Only the first line of an event begins with a time.
     events = re.split(r"\n(?=\d)", output)
     for request_id in REQUEST_IDS:
@@ -67,7 +65,7 @@ def test_a_journey_has_each_line_of_its_stack_trace(needle: Needle, output: str)
         assert shown == written, f"the journey has {len(shown)} of {len(written)} lines"
 
 
-def test_the_exception_is_one_error_group(needle: Needle) -> None:
+def test_the_exception_is_one_error_group(needle: Server) -> None:
     groups = needle.get("errors")["groups"]
     counts = [(group["type"], group["count"], group["requests"]) for group in groups]
     assert counts == [("java.lang.IllegalStateException", len(REQUEST_IDS), len(REQUEST_IDS))]

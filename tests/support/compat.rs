@@ -31,6 +31,7 @@ pub fn replay(scenario: &str) {
 /// The scripts have a deadline for each of their steps.
 pub fn run_script(name: &str, arguments: &[&str]) {
     let output = Command::new("python3")
+        .env("PYTHONPATH", repository().join("tests/harness"))
         .arg("-B")
         .arg(repository().join("tests/compat").join(name))
         .args(arguments)

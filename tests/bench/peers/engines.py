@@ -3,13 +3,13 @@
 import http.client
 import itertools
 import json
-import subprocess
 import time
 import urllib.parse
 from pathlib import Path
 
 import chdb.session
 import duckdb
+from server import Server
 
 Rows = list[list[object]]
 
@@ -17,17 +17,14 @@ Rows = list[list[object]]
 class Needle:
     """A server with its default settings."""
 
-    def __init__(self, program: str, folder: Path) -> None:
+    def __init__(self, server: Server, folder: Path) -> None:
         self.folder = folder
-        command = [program, "serve", "--data", str(folder)]
-        command += [f"--{name}=127.0.0.1:0" for name in ("http", "otlp-grpc", "otlp-http")]
-        self.process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
-        lines = (line for line in self.process.stderr or () if "listening on http " in line)
-        self.connection = http.client.HTTPConnection(next(lines).split()[-1])
+        self.pid = server.pid
+        self.connection = http.client.HTTPConnection(server.url.removeprefix("http://"))
 
     def cpu(self) -> float:
         # The clock of another process, as clock_getcpuclockid(3) computes it on Linux.
-        return time.clock_gettime(~self.process.pid << 3 | 2)
+        return time.clock_gettime(~self.pid << 3 | 2)
 
     def request(self, path: str, body: bytes | None = None, content_type: str = "") -> bytes:
         while True:
@@ -54,7 +51,7 @@ class Needle:
         return sum(file.stat().st_size for file in kept)
 
     def peak_memory(self) -> int:
-        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        status = Path(f"/proc/{self.pid}/status").read_text()
         return int(status.split("VmHWM:")[1].split()[0]) * 1024
 
     def ask(self, query: str, **times: str) -> Rows:

@@ -14,6 +14,7 @@ import board
 import duckdb
 import wide
 from engines import ClickHouse, DuckDb, Engine, Needle, Rows
+from server import serving
 from table import cpu_of, print_row, values
 
 EMPTY_CALLS = 7
@@ -144,12 +145,9 @@ def of_board(needle: Needle, lines: Path) -> bool:
 
 def run(measure: Callable[[Needle, Path], bool]) -> bool:
     with tempfile.TemporaryDirectory() as folder:
-        needle = Needle(sys.argv[1], Path(folder, "needle"))
-        try:
-            return measure(needle, Path(folder, "lines.json"))
-        finally:
-            needle.process.kill()
-            needle.process.wait()
+        data = Path(folder, "needle")
+        with serving("--data", data, needle=[sys.argv[1]]) as server:
+            return measure(Needle(server, data), Path(folder, "lines.json"))
 
 
 if __name__ == "__main__":

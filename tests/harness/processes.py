@@ -1,18 +1,14 @@
-"""Starts and stops the processes of the application."""
+"""Starts and stops servers and other processes that run beside a test."""
 
 import os
 import socket
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from commands import Argument
-from server import POLL_INTERVAL_S
-
-TIMEOUT_S = 120
+from commands import WAIT_S, Argument, poll
 
 
 @dataclass(frozen=True)
@@ -45,12 +41,10 @@ def running_one(process: Process) -> Iterator["subprocess.Popen[bytes]"]:
         yield child
 
 
-def poll(what: str, is_done: Callable[[], bool]) -> None:
-    """Wait until a condition holds."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not is_done():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(POLL_INTERVAL_S)
+def is_listening(port: int) -> bool:
+    """Return whether a port on loopback accepts connections."""
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def free_ports(count: int) -> list[int]:
@@ -73,7 +67,7 @@ def _started(process: Process) -> Iterator["subprocess.Popen[bytes]"]:
     finally:
         child.terminate()
         try:
-            child.wait(TIMEOUT_S)
+            child.wait(WAIT_S)
         finally:
             child.kill()
             child.wait()

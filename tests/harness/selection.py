@@ -1,6 +1,6 @@
 """Selects the tests for this system, and fails a run with NO_SKIPS=1 that has skipped one.
 
-pytest.ini loads this plugin.
+tests/pytest.ini loads this plugin.
 """
 
 import os

@@ -1,16 +1,19 @@
-"""Runs programs for the tests, and finds the packages."""
+"""Runs programs for the tests, and waits for conditions."""
 
 import os
-import shutil
 import subprocess
 import tempfile
+import time
+from collections.abc import Callable
 from pathlib import Path
-from typing import Union
-
-import pytest
+from typing import Optional, TypeVar, Union
 
 REPOSITORY = Path(__file__).resolve().parents[2]
+# tests/tools.sh installs outside programs there.
+TOOLS = REPOSITORY / os.environ.get("CARGO_TARGET_DIR", "target") / "tools"
 TIMEOUT_S = 600
+WAIT_S = 120
+POLL_INTERVAL_S = 0.05
 
 # Variables of the developer's own needle must not lead a test to its data or its server.
 ENVIRONMENT = {
@@ -20,6 +23,7 @@ ENVIRONMENT = {
 }
 
 Argument = Union[str, Path]
+Found = TypeVar("Found")
 
 
 def attempt(*command: Argument, stdin: str = "") -> "subprocess.CompletedProcess[str]":
@@ -43,16 +47,10 @@ def run(*command: Argument, stdin: str = "") -> str:
     return done.stdout
 
 
-def require(*names: str) -> str:
-    """Find one of these programs, or skip the test."""
-    for name in names:
-        if path := shutil.which(name):
-            return path
-    pytest.skip(f"{names[0]} is not installed")
-
-
-def package(suffix: str) -> Path:
-    """Find a package through SHA256SUMS, because the folder may hold older ones too."""
-    dist = Path(os.environ["DIST"])
-    (name,) = (word for word in (dist / "SHA256SUMS").read_text().split() if word.endswith(suffix))
-    return dist / name
+def poll(what: str, look: Callable[[], Optional[Found]]) -> Found:
+    """Wait until `look` gives something."""
+    deadline = time.monotonic() + WAIT_S
+    while not (found := look()):
+        assert time.monotonic() < deadline, f"timed out waiting for {what}"
+        time.sleep(POLL_INTERVAL_S)
+    return found
