@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from chain import PROGRAMS, REQUESTS, TOOLS
+from chain import PROGRAMS, REQUESTS
 from collector import send_pod_lines
-from commands import poll, run
+from commands import TOOLS, poll, run
 from processes import free_ports
 from server import Server, serving
 
