@@ -37,7 +37,7 @@ tools=$(CDPATH='' cd "${CARGO_TARGET_DIR:-target}/tools" && pwd)
 # Without optimisation, its build takes a fraction of the time.
 command -v cargo-nextest >/dev/null || [ -x "$tools/nextest/bin/cargo-nextest" ] ||
     env -u CARGO_TARGET_DIR -u RUSTC_WORKSPACE_WRAPPER CARGO_PROFILE_DEV_DEBUG=false \
-        cargo install cargo-nextest@0.9.155 --locked --debug --no-default-features --root "$tools/nextest"
+        cargo install cargo-nextest@0.9.154 --locked --debug --no-default-features --root "$tools/nextest"
 
 packages has venv || exit 0
 venv() { sh deploy/dist/venv.sh "tools/$1" "$2" >/dev/null; }
