@@ -56,10 +56,6 @@ impl Target {
             term => Target::Term(IdTerm::from_bytes(term)),
         })
     }
-
-    pub(crate) fn is_list(&self) -> bool {
-        matches!(self, Target::List(_))
-    }
 }
 
 impl RecordList {

@@ -50,7 +50,7 @@ impl Tables {
             let ranges = group_pages::decode(header.run, 0, pages)?;
             tables.groups = Some(FlushGroups::of_ranges(ranges, header.coding.groups)?);
         }
-        tables.fences = rest.chunks_exact(KEY_BYTES).map(key_of).collect();
+        tables.fences = rest.as_chunks::<KEY_BYTES>().0.iter().map(|key| key_of(key)).collect();
         (tables.fences.is_sorted() && tables.first_groups.is_sorted()).then_some(tables)
     }
 
