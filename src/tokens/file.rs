@@ -15,9 +15,6 @@ use super::token::SecretHash;
 
 /// The version of the file format. Newer versions are rejected.
 const VERSION: u32 = 3;
-/// A file is written in the oldest version that can hold it, so that released programs read it.
-const VERSION_WITHOUT_ROLES: u32 = 2;
-const VERSION_WITHOUT_FILTERS: u32 = 1;
 /// The largest number of tokens. The whole file is read at once.
 pub(crate) const TOKENS_MAX: usize = 10_000;
 
@@ -222,14 +219,8 @@ fn text_of(tokens: Vec<TokenRecord>) -> Result<String, TokenFileError> {
     if tokens.len() > TOKENS_MAX {
         return Err(TokenFileError::Full);
     }
-    let needed = |token: &TokenRecord| match (token.roles.is_empty(), &token.filter) {
-        (false, _) => VERSION,
-        (true, Some(_)) => VERSION_WITHOUT_ROLES,
-        (true, None) => VERSION_WITHOUT_FILTERS,
-    };
-    let version = tokens.iter().map(needed).fold(VERSION_WITHOUT_FILTERS, u32::max);
-    let text =
-        toml::to_string(&TokenFileContents { version, tokens }).expect("tokens are plain structs");
+    let contents = TokenFileContents { version: VERSION, tokens };
+    let text = toml::to_string(&contents).expect("tokens are plain structs");
     Ok(format!("# Written by `needle token`; holds no secrets, only their hashes.\n{text}"))
 }
 
@@ -301,7 +292,7 @@ mod tests {
         file.change(|tokens| tokens.push(entry("aaaaaaaa"))).unwrap();
         let good = fs::read_to_string(file.place()).unwrap();
         for (text, says) in [
-            (good.replace("version = 1", "version = 4"), "has version 4"),
+            (good.replace("version = 3", "version = 4"), "has version 4"),
             (good.replace("secret_blake3 = \"", "secret_blake3 = \"z"), "has no hash"),
             (good.replace("default", "../default"), "no tenant"),
             (good.replace("scope = \"read\"", "scope = \"root\""), "is damaged"),

@@ -30,10 +30,8 @@ fn a_filter_tests_single_records_and_is_for_readers_only() {
         let said = String::from_utf8(output.stderr).unwrap();
         assert!(said.contains(problem) && file().is_err(), "{filter}: {said}");
     }
-    let created = token(&["create", "--scope=read", "--filter", "-service:bank"]).stdout;
-    assert!(file().unwrap().contains("version = 2"));
-    token(&["revoke", str::from_utf8(&created).unwrap()]);
-    assert!(file().unwrap().contains("version = 1"), "released programs read it again");
+    token(&["create", "--scope=read", "--filter", "-service:bank"]);
+    assert!(file().unwrap().contains("-service:bank"));
 }
 
 #[test]

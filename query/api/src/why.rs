@@ -69,7 +69,7 @@ pub struct Cause {
     pub id: String,
     /// The name of the culprit. For a customer, the `service.name` with the strongest evidence.
     pub service: String,
-    /// What is at fault. Null only in the answer of an older server.
+    /// What is at fault. It is never null.
     #[schema(required)]
     pub culprit: Option<Culprit>,
     /// The operation of the strongest evidence, if it has one.

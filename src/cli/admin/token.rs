@@ -277,7 +277,7 @@ fn revoke(command: &RevokeCommand) -> anyhow::Result<ExitStatus> {
     let revoked = file.change(|tokens| {
         let entry = tokens.iter_mut().find(|entry| entry.id == id)?;
         let before = entry.clone();
-        // Without filters and roles, the file can have its first format again.
+        // A revoked token needs neither, and its role may be removed next.
         (entry.revoked, entry.filter, entry.roles) = (Some(Timestamp::now()), None, Vec::new());
         Some(before)
     });
