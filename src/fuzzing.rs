@@ -1,8 +1,8 @@
 //! Exposes the code that handles untrusted bytes to the targets in `tests/fuzz`.
 
 pub use crate::cli::fuzzing::{
-    event_data, print_record, requests_of_file, service_of_path, typed_time, typed_zone,
-    whole_message_bytes, without_negations,
+    print_record, requests_of_file, service_of_path, typed_time, typed_zone, whole_message_bytes,
+    without_negations,
 };
 pub use crate::server::fuzzing::{AccessHeaders, access_headers, serve};
 use crate::settings::{Settings, parse_size};

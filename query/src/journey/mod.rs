@@ -27,7 +27,7 @@ use needle_storage::{
 use crate::error::QueryError;
 use crate::limits::{PAGE_LOGS_MAX, PAGE_NODES_DEFAULT};
 use crate::response::cursor::{self, CursorTree, JourneySnapshot, NodePosition};
-use crate::response::{CompletenessState, Journey, JourneyRequest};
+use crate::response::{Journey, JourneyRequest};
 pub(crate) use crate::stitch::{
     JourneyOutline, JourneyReader, outline, read_collected, read_copies,
 };
@@ -142,7 +142,7 @@ impl JourneyPage {
     ) -> Result<Journey, ReadError> {
         let JourneyOutline { journey, records, log_bodies, .. } = outlined;
         let (range, end) = self.range(records);
-        let mut journey = Journey {
+        let journey = Journey {
             nodes: journey.nodes[range.clone()].to_vec(),
             next_cursor: (end.node < records.len()).then(|| cursor::of_node(end, snapshot)),
             head: journey.head.clone(),

@@ -505,15 +505,10 @@ impl Client {
         let mut pages = Vec::new();
         let mut whole: Option<Journey> = None;
         let mut cursor: Option<String> = None;
-        let mut options = options.to_vec();
         loop {
-            let mut parameters = options.clone();
+            let mut parameters = options.to_vec();
             parameters.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
-            let page = self.get::<Box<RawValue>>(&path, &parameters);
-            if page.as_ref().is_err_and(|error| remove_refused(&mut options, error)) {
-                continue;
-            }
-            let page = page.or_else(|error| {
+            let page = self.get::<Box<RawValue>>(&path, &parameters).or_else(|error| {
                 let NotSearched { reasons, .. } = error.downcast()?;
                 let state = CompletenessState::Partial;
                 searched.merge(Completeness { state, reasons, ..Completeness::default() });

@@ -141,8 +141,6 @@ fn sort(services: &mut [Parsed<'_, ServiceSummary>], key: SortKey) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::value::RawValue;
-
     use super::*;
 
     #[test]

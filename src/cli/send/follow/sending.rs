@@ -72,7 +72,7 @@ impl BatchSender {
             }
             Err(error) => Err(error),
         };
-        for text in report.warning.iter().chain(&report.notes) {
+        for text in &report.notes {
             self.progress.suspend(|| note(text));
         }
         outcome

@@ -8,8 +8,8 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::model::{
-    LogRow, LogsBuilder, Record, RowIds, Severity, Signal, SpanId, SpanRow, SpansBuilder, TraceId,
-    UnixNanos, Value, ValueKind, column,
+    LogRow, LogsBuilder, ORIGINAL_KEY, Record, RowIds, Severity, Signal, SpanId, SpanRow,
+    SpansBuilder, TraceId, UnixNanos, Value, ValueKind, column,
 };
 use crate::predicate::{Comparison, Field, FieldTest, Literal, matching_rows};
 use crate::shard::checksums::BLOCK_BYTES;
