@@ -73,7 +73,7 @@ IN_BROWSER = """binary(e2e) & (test(/^ui::/) - test(_strict_policy) - test(_its_
     | test(oidc_provider) | test(hostile_text::browser::))"""
 READING_PROC = """binary(cluster) & test(/^costs::(catalog_size::a_new_shard|roles::)/)
     | binary(fault_injection) & (test(long_log::) | test(a_flood_))
-    | binary(e2e) & (test(/::(otlp_(09|23|27)|fault_68)_/) | test(hostile::expensive_queries_)
+    | binary(e2e) & (test(/::(otlp_(09|23_ten|27)|fault_68)_/) | test(hostile::expensive_queries_)
         | test(/^edge_cases::(a_tail_that_is_not_read|the_number_of_open_files)_/)
         | test(a_record_of_the_largest_size_)
         | test(/^query_budget::.*_(is|are)_refused_/))"""
@@ -100,7 +100,9 @@ NEEDS = {
         f"{CAMPAIGN} | test(_behind_a_pooler_)",
         package="pgbouncer",
     ),
-    "nginx": Need(any_of("nginx", "/usr/sbin/nginx"), "test(_behind_nginx_)", package="nginx"),
+    "nginx": Need(
+        any_of("nginx", "/usr/sbin/nginx"), "test(ui_works_behind_nginx)", package="nginx"
+    ),
     "Chromium": Need(
         any_of('"$CHROMIUM"', *BROWSERS),
         IN_BROWSER,
