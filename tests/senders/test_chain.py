@@ -91,7 +91,7 @@ def test_trace_prints_the_messages(needle: Server) -> None:
 
 def test_an_error_group_has_the_message(needle: Server) -> None:
     groups = needle.get("errors", q=logs_of("checkout"))["groups"]
-    assert [(group["message"], group["count"]) for group in groups] == [("not paid", FAILED)]
+    assert [(group["message"], group["count"]) for group in groups] == [("502: not paid", FAILED)]
 
 
 @pytest.mark.parametrize("service", LOGS_PER_REQUEST)
