@@ -202,6 +202,7 @@ mod tests {
     use needle_storage::{PlacedRecords, RecordPlace};
 
     use super::*;
+    use crate::response::CompletenessState;
     use crate::stitch::test_records::{Shop, checkout, options, trace};
 
     const SNAPSHOT: JourneySnapshot =

@@ -37,7 +37,7 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
             "repeated: {} x {} {}, total {total}, slowest {slowest}{failed}",
             commas(group.count as u64),
             group.service,
-            &group.label
+            group.label
         )));
     }
     for pause in &journey.pauses {
@@ -54,7 +54,7 @@ pub(super) fn time_notes(journey: &Journey, error_sign: &str, zone: &TimeZone) -
         let (length, start) = (human_duration(gap.duration_ns), clock(timestamp(gap.start), zone));
         lines.push(shown(&format!(
             "gap: {} {} has no records for {length} from {start} on",
-            node.service, &node.label
+            node.service, node.label
         )));
     }
     lines

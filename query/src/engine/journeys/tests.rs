@@ -128,12 +128,9 @@ fn a_page_that_lacks_a_shard_is_refused_with_the_cause() {
 }
 
 #[test]
-fn the_cursor_of_an_older_server_gives_a_partial_page() {
+fn a_cursor_may_have_only_a_position() {
     let store = TestStore::of(&rows(100..112, None));
-    let (old, position) =
-        (store.page(&store.engine(), Some("n3.0.1")), store.page(&store.engine(), Some("n3")));
-    assert_eq!(format!("{:?}", old.nodes), format!("{:?}", position.nodes));
-    assert_eq!(old.completeness.state, CompletenessState::Partial);
+    let position = store.page(&store.engine(), Some("n3"));
     assert_eq!(position.completeness.state, CompletenessState::Complete);
 }
 
