@@ -77,6 +77,7 @@ pub(super) fn session_cookie(headers: &HeaderMap) -> Option<&str> {
 }
 
 fn find(headers: &HeaderMap, is_wanted: impl Fn(&str) -> bool) -> Option<&str> {
-    let lines = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
+    // Another program of the same host may have set a cookie that is not ASCII.
+    let lines = headers.get_all(COOKIE).iter().flat_map(|line| str::from_utf8(line.as_bytes()));
     lines.flat_map(Cookie::split_parse).flatten().find(|it| is_wanted(it.name()))?.value_raw()
 }

@@ -57,6 +57,19 @@ fn a_limit_takes_the_newest_matches() {
 }
 
 #[test]
+fn lines_keep_their_envelope_and_need_no_temporary_folder() {
+    let line = r#"{"log":"paid\n","stream":"stdout","time":"2026-01-01T00:00:00Z"}"#;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, line).unwrap();
+    for (word, code, printed) in [("paid", 0, format!("{line}\n")), ("other", 1, String::new())] {
+        let mut grep = needle(&["grep", "--stdin", word]);
+        grep.env("TMPDIR", file.path().join("none")).stdin(file.reopen().unwrap());
+        let output = finish(&mut grep.stdout(Stdio::piped()).spawn().unwrap(), "the end of grep");
+        assert_eq!((output.status.code(), output.stdout), (Some(code), printed.into_bytes()));
+    }
+}
+
+#[test]
 fn a_search_without_matches_gets_hints() {
     let hints = stderr_of(&run(&["decline"], LOG));
     assert!(hints.contains("decline*") || hints.contains("*decline"), "{hints}");

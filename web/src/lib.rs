@@ -19,7 +19,7 @@ mod status;
 mod ui_settings;
 
 pub use access::{Access, AccessEnded};
-pub use api::openapi_json;
+pub use api::{openapi_json, record_json};
 pub use error::deny;
 pub use identity::{AUDIT_TARGET, AuditEvent, Identity, Role};
 pub use metrics::WebMetrics;

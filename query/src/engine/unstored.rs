@@ -1,4 +1,4 @@
-//! Runs the steps of a query on records in memory, such as the new records of a tail.
+//! Runs the steps of a query on records in memory: the new records of a tail, or those of a pipe.
 
 use std::sync::Arc;
 

@@ -4,7 +4,6 @@
 //! send` imports the files into it. Every client of the process then talks to that server. So a
 //! command has no code of its own for files, and it cannot reach the configured server.
 
-mod batches;
 mod journey;
 mod retention;
 mod server;
@@ -198,6 +197,19 @@ impl Files {
         if let Some(loaded) = self.loaded() {
             loaded.server.retention().keep_only(kept.clone());
         }
+    }
+
+    /// Starts the server with only the first lines of a pipe that the command has read itself.
+    pub(crate) fn load_sample(&self, lines: &[u8], is_whole: bool) -> anyhow::Result<Client> {
+        let server = TemporaryServer::start(self.purpose)?;
+        let client = server.client(None);
+        client.post("/api/v1/logs", &[], &[("content-type", "text/plain".to_owned())], lines)?;
+
+        let import = Import::new(&self.arguments, None, true)?;
+        let imported = Imported { has_skipped: !is_whole, ..Imported::default() };
+        let period = Timestamp::now()..Timestamp::now();
+        self.loaded.get_or_init(|| Ok(Loaded { server, import, imported, period }));
+        Ok(client)
     }
 
     /// Whether the server lacks records that the query cannot match.

@@ -153,11 +153,6 @@ impl TemporaryServer {
         timestamp(found.ok()?.records.first()?.common().time.saturating_add_signed(1))
     }
 
-    /// Drops all records.
-    pub(super) fn clear(&self) -> anyhow::Result<()> {
-        self.writes.store.release(|_| true).map_err(anyhow::Error::msg)
-    }
-
     pub(super) fn log_reads(&self) -> ReadLog {
         self.writes.store.log_reads()
     }

@@ -14,7 +14,6 @@ pub(crate) mod table;
 
 use jiff::tz::TimeZone;
 use needle_api::Completeness;
-use needle_query::Query;
 use serde_json::value::RawValue;
 
 use super::arguments::{Format, OutputArguments};
@@ -29,7 +28,7 @@ pub(crate) use human::{
     HIT, INDENTATION_MAX, RecordFormatter, clock, example_line, level_style, paint_service,
 };
 pub(crate) use logfmt::join as logfmt_pairs;
-use sent_lines::LineFormatter;
+use sent_lines::LineQuery;
 
 /// A record as JSON on one line, with all fields or the chosen ones.
 pub(crate) fn json_line(raw: &RawValue, fields: &[String]) -> anyhow::Result<String> {
@@ -55,7 +54,7 @@ pub(crate) struct Printer {
     /// Where to.
     pub(crate) output: Output,
     /// With it, records are printed as their lines in place of their rows.
-    sent_lines: Option<LineFormatter>,
+    line_query: Option<LineQuery>,
     format: Format,
     fields: Vec<String>,
     zone: TimeZone,
@@ -84,7 +83,7 @@ impl Printer {
     pub(crate) fn to(output: Output, arguments: &OutputArguments) -> Printer {
         Printer {
             formatter: RecordFormatter { paint: output.paint, columns: arguments.columns(&output) },
-            sent_lines: None,
+            line_query: None,
             service_columns: 0,
             output,
             format: arguments.format(),
@@ -102,11 +101,6 @@ impl Printer {
         self.format == Format::Human
     }
 
-    /// Makes the format for people print the lines that the matches of a query came in.
-    pub(crate) fn use_sent_lines(&mut self, query: &Query) {
-        self.sent_lines = Some(LineFormatter::new(query, self.output.terminal));
-    }
-
     /// Whether it prints whole records for people.
     pub(crate) fn prints_lines(&self) -> bool {
         self.is_human() && self.fields.is_empty()
@@ -114,7 +108,7 @@ impl Printer {
 
     /// Whether it prints the rows of records, which the server adds only on request.
     pub(crate) fn needs_rows(&self) -> bool {
-        self.prints_lines() && !self.quiet && self.sent_lines.is_none()
+        self.prints_lines() && !self.quiet && self.line_query.is_none()
     }
 
     /// The zone in which times are shown.
@@ -164,12 +158,8 @@ impl Printer {
         let record: Record = serde_json::from_str(raw.get())?;
         let text = match self.format {
             Format::Json => unreachable!("printed above"),
-            Format::Human
-                if self.fields.is_empty()
-                    && let Some(sent) = &self.sent_lines =>
-            {
-                let indentation = if mark == LineKind::None { "\n" } else { "\n  " };
-                self.mark(mark) + &sent.lines(&record, &self.formatter).join(indentation)
+            Format::Human if self.fields.is_empty() && self.line_query.is_some() => {
+                self.stored_lines_text(&record, mark)
             }
             Format::Human if self.fields.is_empty() => {
                 self.service_columns = human::wider(self.service_columns, &record.service);

@@ -33,6 +33,9 @@ pub(crate) struct LineBody {
     pub(crate) first_line: u64,
     /// Whether the lines are objects that stand in one line of the file.
     pub(crate) is_one_line: bool,
+    /// Whether the first line begins a record. It may go on with the last one if the input was
+    /// silent.
+    pub(crate) begins_record: bool,
 }
 
 impl LineBody {
@@ -161,7 +164,7 @@ impl BodyCutter {
         let lines = self.body.lines.split_off(at);
         let (first_line, is_one_line) = (mark.place.lines + 1, self.body.is_one_line);
         self.cut_at(mark);
-        self.body = LineBody { lines, first_line, is_one_line, head: vec![] };
+        self.body = LineBody { lines, first_line, is_one_line, begins_record: true, head: vec![] };
     }
 
     /// Cuts behind the last line break. A header waits for its first row.
@@ -217,7 +220,7 @@ impl BodyCutter {
         }
         if self.body.lines.is_empty() {
             let (lines, first_line, is_one_line) = (text.into_bytes(), number, is_object);
-            self.body = LineBody { lines, first_line, is_one_line, head: vec![] };
+            self.body = LineBody { lines, first_line, is_one_line, begins_record, head: vec![] };
         } else {
             if begins_record {
                 self.record = Some((self.body.lines.len(), self.end.clone()));

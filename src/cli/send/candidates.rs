@@ -21,20 +21,13 @@ pub(super) struct Skipping<'f> {
 #[error("too many batches may have a match")]
 pub(super) struct TooManyCandidates;
 
-/// Gets a function that sends some lines, and calls it once.
-pub(crate) type AroundBatch<'f> =
-    dyn FnMut(&mut dyn FnMut() -> anyhow::Result<()>) -> anyhow::Result<()> + 'f;
-
 /// Passes on the batches of one input that may have a match.
 pub(super) struct Candidates<'a> {
     sink: &'a mut dyn Sink,
-    around: &'a mut AroundBatch<'a>,
     skipping: Option<Skipping<'a>>,
     /// The bytes that may still be passed on.
     room_bytes: &'a mut u64,
     read_bytes: usize,
-    /// Whether the last batch has ended by its size. After a pause, a stack trace may go on.
-    follows_full_batch: bool,
     /// The last batch, if it has no match.
     held: Option<Batch>,
     pub(super) has_skipped: bool,
@@ -45,18 +38,8 @@ impl<'a> Candidates<'a> {
         sink: &'a mut dyn Sink,
         skipping: Option<Skipping<'a>>,
         room_bytes: &'a mut u64,
-        around: &'a mut AroundBatch<'a>,
     ) -> Candidates<'a> {
-        Candidates {
-            sink,
-            around,
-            skipping,
-            room_bytes,
-            read_bytes: 0,
-            follows_full_batch: false,
-            held: None,
-            has_skipped: false,
-        }
+        Candidates { sink, skipping, room_bytes, read_bytes: 0, held: None, has_skipped: false }
     }
 
     fn skips(&self, batch: &Batch) -> bool {
@@ -66,7 +49,6 @@ impl<'a> Candidates<'a> {
         let is_short = batch.body.len() < 2 * BATCH_BYTES;
         batch.target == Target::Lines
             && is_short
-            && self.follows_full_batch
             && self.read_bytes > first_bytes
             && !filter.may_match(&batch.body)
     }
@@ -75,21 +57,17 @@ impl<'a> Candidates<'a> {
 impl Sink for Candidates<'_> {
     fn batch(&mut self, batch: Batch) -> anyhow::Result<()> {
         self.read_bytes += batch.body.len();
-        let is_skipped = self.skips(&batch);
-        self.follows_full_batch = batch.body.len() >= BATCH_BYTES;
-        if is_skipped {
+        if self.skips(&batch) {
             self.held = Some(batch);
             self.has_skipped = true;
             return Ok(());
         }
-        let mut batches = self.held.take().into_iter().chain([batch]);
-        (self.around)(&mut || {
-            batches.try_for_each(|batch| {
-                let room_bytes = self.room_bytes.checked_sub(batch.body.len() as u64);
-                *self.room_bytes = room_bytes.ok_or(TooManyCandidates)?;
-                self.sink.batch(batch)
-            })
-        })
+        for batch in self.held.take().into_iter().chain([batch]) {
+            let room_bytes = self.room_bytes.checked_sub(batch.body.len() as u64);
+            *self.room_bytes = room_bytes.ok_or(TooManyCandidates)?;
+            self.sink.batch(batch)?;
+        }
+        Ok(())
     }
 
     fn reject(&mut self, line: u64, reason: &str) {

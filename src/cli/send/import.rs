@@ -13,9 +13,9 @@ use anyhow::{Context as _, ensure};
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use needle_ingest::BodyFilter;
 
-use super::candidates::{AroundBatch, Skipping, TooManyCandidates};
+use super::candidates::{Skipping, TooManyCandidates};
 use super::input::{self, Input};
-use super::pass::{Sent, send, send_each};
+use super::pass::{Sent, send};
 use super::{BATCH_BYTES, SendCommand, follow, note_lost, patterns, progress};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
@@ -99,21 +99,6 @@ impl Import {
         let skipping =
             |filter| Skipping { filter, first_bytes: UNSKIPPED_BYTES, bytes_max: u64::MAX };
         self.read_skipping(client, filter.map(skipping))
-    }
-
-    /// Reads all inputs to their end, and passes on each line soon after it has arrived.
-    pub(crate) fn read_arriving(
-        &self,
-        client: &Client,
-        filter: Option<&BodyFilter>,
-        around: &mut AroundBatch<'_>,
-    ) -> anyhow::Result<Imported> {
-        // What the reader assumes about times and services is not in the printed lines.
-        let command = SendCommand { follow: true, quiet: true, ..(*self.command).clone() };
-        let skipping =
-            filter.map(|filter| Skipping { filter, first_bytes: 0, bytes_max: u64::MAX });
-        let (inputs, progress) = (self.inputs.clone(), ProgressBar::hidden());
-        Ok(Imported::from(send_each(&command, client, inputs, skipping, &progress, around)?))
     }
 
     /// Whether the inputs can be read several times, and are too large to store at little cost.

@@ -2,6 +2,7 @@
 //! the server to tell.
 
 use std::io::{self, BufRead};
+use std::ops::ControlFlow;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::time::{Duration, Instant};
 
@@ -9,20 +10,21 @@ use needle_ingest::TextNotice;
 
 use super::bodies::{BodyCutter, LineBody, LineOptions, Piece};
 use super::input::{Reader, Unreadable};
-use super::{BATCH_BYTES, Batch, Sink};
+use super::{BATCH_BYTES, Batch, Sink, note_lost};
+use crate::terminal::note;
 
 /// Buffers that are read ahead.
 const CHUNKS_AHEAD: usize = 8;
 
 /// When the lines that have arrived are passed on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     /// When they have grown to this many bytes.
-    bytes: usize,
+    pub(crate) bytes: usize,
     /// After this long without a further line, if the input stays open.
-    silence: Duration,
+    pub(crate) silence: Duration,
     /// At the latest this long after the first of them.
-    delay_max: Duration,
+    pub(crate) delay_max: Duration,
 }
 
 impl Pace {
@@ -45,10 +47,68 @@ impl Pace {
 /// Sends what `reader` holds; `send` passes a body on to the sink.
 pub(super) fn read(
     name: &str,
-    mut reader: Reader,
+    reader: Reader,
     (options, pace): (LineOptions, Pace),
     sink: &mut dyn Sink,
     send: &dyn Fn(LineBody, &mut dyn Sink) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    for_each_piece(name, reader, options, pace, &mut |piece| {
+        match piece {
+            Piece::Body(body) => send(body, sink)?,
+            Piece::Rejected(line, reason) => sink.reject(line, &reason),
+            Piece::Notice(notice) => sink.notice(name, notice),
+        }
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+/// Passes a body on as log lines.
+pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
+    sink.batch(Batch::of_lines(body))
+}
+
+/// Cuts the lines of `reader` between records and passes them on, until the input ends or `take`
+/// breaks. Lines that are too long and guesses of the character set are reported.
+pub(crate) fn for_each_body(
+    name: &str,
+    reader: Reader,
+    options: LineOptions,
+    pace: Pace,
+    take: &mut Take<'_, LineBody>,
+) -> anyhow::Result<()> {
+    for_each_piece(name, reader, options, pace, &mut |piece| {
+        match piece {
+            Piece::Body(body) => return take(body),
+            Piece::Rejected(line, reason) => note_lost(&format!("{name}:{line}: {reason}")),
+            Piece::Notice(notice) => note(&sentence(notice, name)),
+        }
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+/// A notice about the text of some files.
+pub(super) fn sentence(notice: TextNotice, files: &str) -> String {
+    match notice {
+        TextNotice::Guessed(charset) => format!(
+            "text in {files} that is not UTF-8 was read as {} (change with --encoding)",
+            charset.name()
+        ),
+        TextNotice::Damaged(charset) => format!(
+            "bytes in {files} that are not {} were replaced by \u{fffd} (name another character \
+             set with --encoding)",
+            charset.name()
+        ),
+    }
+}
+
+type Take<'t, T> = dyn FnMut(T) -> anyhow::Result<ControlFlow<()>> + 't;
+
+fn for_each_piece(
+    name: &str,
+    mut reader: Reader,
+    options: LineOptions,
+    pace: Pace,
+    take: &mut Take<'_, Piece>,
 ) -> anyhow::Result<()> {
     let (sender, chunks) = mpsc::sync_channel(CHUNKS_AHEAD);
     // A pipe that is silent keeps only this thread waiting.
@@ -78,36 +138,14 @@ pub(super) fn read(
             bodies.cut_records();
         }
         while let Some(piece) = bodies.pop() {
-            match piece {
-                Piece::Body(body) => send(body, sink)?,
-                Piece::Rejected(line, reason) => sink.reject(line, &reason),
-                Piece::Notice(notice) => sink.notice(name, notice),
+            if take(piece)?.is_break() {
+                return Ok(());
             }
             begun = Instant::now();
         }
         if let Some(end) = end {
             return end;
         }
-    }
-}
-
-/// Passes a body on as log lines.
-pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
-    sink.batch(Batch::of_lines(body))
-}
-
-/// A notice about the text of some files.
-pub(super) fn sentence(notice: TextNotice, files: &str) -> String {
-    match notice {
-        TextNotice::Guessed(charset) => format!(
-            "text in {files} that is not UTF-8 was read as {} (change with --encoding)",
-            charset.name()
-        ),
-        TextNotice::Damaged(charset) => format!(
-            "bytes in {files} that are not {} were replaced by \u{fffd} (name another character \
-             set with --encoding)",
-            charset.name()
-        ),
     }
 }
 

@@ -42,12 +42,13 @@ use super::output::{commas, plural, shown};
 use crate::exit::ExitStatus;
 use crate::missing_input;
 use crate::terminal::{Color, Output, note};
+pub(crate) use bodies::{LineBody, LineOptions};
 pub(crate) use import::{Import, Imported};
+pub(crate) use input::{Reader, stdin};
+pub(crate) use lines::{Pace, for_each_body};
 
-use bodies::{LineBody, LineOptions};
 use detect::DetectedFormat;
 use input::Input;
-use lines::Pace;
 use preview::Preview;
 use upload::Uploader;
 
@@ -189,6 +190,7 @@ impl Batch {
                 lines: lines.concat(),
                 first_line,
                 is_one_line: self.is_one_line,
+                begins_record: true,
             })
         };
         let second = self.line_in_file(self.head_lines + at as u64 + 1);

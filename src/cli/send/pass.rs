@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use indicatif::ProgressBar;
 use parking_lot::Mutex;
 
-use super::candidates::{AroundBatch, Candidates, Skipping};
+use super::candidates::{Candidates, Skipping};
 use super::input::{Input, Unreadable};
 use super::tally::Tally;
 use super::upload::Uploader;
@@ -32,25 +32,13 @@ pub(super) fn send(
     skipping: Option<Skipping<'_>>,
     progress: &ProgressBar,
 ) -> anyhow::Result<Sent> {
-    send_each(command, client, inputs, skipping, progress, &mut |send| send())
-}
-
-/// The same, with a function that makes each request.
-pub(super) fn send_each(
-    command: &SendCommand,
-    client: &Client,
-    inputs: impl IntoIterator<Item = Input>,
-    skipping: Option<Skipping<'_>>,
-    progress: &ProgressBar,
-    around: &mut AroundBatch<'_>,
-) -> anyhow::Result<Sent> {
     let mut uploader = Uploader::new(client, progress, command);
     let mut sent = Sent::default();
     let mut room_bytes = skipping.map_or(u64::MAX, |it| it.bytes_max);
     for input in inputs {
         progress.set_message(shown(&input.name()));
         uploader.begin(&input)?;
-        let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes, around);
+        let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes);
         let outcome = read(command, &input, progress, &mut sink);
         sent.has_skipped |= sink.has_skipped;
         match outcome {

@@ -25,6 +25,12 @@ pub fn openapi_json() -> String {
     json
 }
 
+/// A record as the API returns it.
+pub fn record_json(record: needle_query::model::Record) -> String {
+    serde_json::to_string(&needle_api::record::Record::from(record))
+        .expect("wire types are always JSON")
+}
+
 /// All documented routes.
 pub(crate) fn routes() -> Routes {
     let routes = v1::routes(Routes::new(Description::openapi()));

@@ -1,10 +1,10 @@
 //! `needle grep`: prints matching records, oldest first like a file.
 
 mod aggregate;
-mod arriving;
 mod context;
 pub(crate) mod journeys;
 mod notes;
+mod stdin;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -142,17 +142,13 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
 
     if let Some(files) = files::named() {
         let parsed = parse_query(&query)?;
+        if command.stdin && stdin::can_stream(&command, &parsed) {
+            return stdin::run(&command, files, &parsed);
+        }
 
         // The neighbours of a match and its journey may be anywhere in the files.
         if !command.request && command.context() == (0, 0) {
             files.want_only_matches(&parsed);
-        }
-        if command.stdin && !command.chart && arriving::is_possible(&command, &parsed) {
-            let search = typed_search(&command, &parsed)?;
-            let mut printer = command.printer(command.output.stdout()?, &parsed);
-            let printed = arriving::print(&command, files, &search, &mut printer)?;
-            printer.finish(&command.output)?;
-            return finish(&command, &Client::new(&command.server)?, &search, &search, &printed);
         }
     }
     let client = Client::new(&command.server)?;

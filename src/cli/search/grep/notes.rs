@@ -1,6 +1,8 @@
 //! Prints what stands below the result of a search: what was searched, which flags had no effect,
 //! and what the server suggests.
 
+use std::io::IsTerminal;
+
 use jiff::Timestamp;
 use needle_api::RemarkKind;
 use needle_query::Query;
@@ -129,5 +131,12 @@ pub(super) fn print_unread_input(command: &GrepCommand) {
             Some(_) => "stdin is a pipe, but it was not read: add --file -",
             None => "stdin is a pipe, but the server was searched: did you mean --stdin?",
         });
+    }
+}
+
+/// Says so if `--stdin` would wait for the keyboard.
+pub(super) fn before_reading_stdin(command: &GrepCommand) {
+    if std::io::stdin().is_terminal() {
+        command.output.note("reading lines from the terminal; Ctrl-D ends");
     }
 }

@@ -1,0 +1,147 @@
+//! Prints the matches of `--stdin` as they arrive, as the lines that they came in.
+//!
+//! `--stdin` is `--file -`, whose server answers all that needs more than one record, and gives the
+//! hints. Other queries store nothing: as in a tail, each record passes the server's reader, filter
+//! and steps. A stored record would lack the envelope of its line, and cost twice the time.
+
+mod context;
+mod records;
+mod steps;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+
+use needle_query::Query;
+use needle_storage::model::CanonicalId;
+
+use super::notes::{self, Printed};
+use super::{GrepCommand, typed_search};
+use crate::cli::client::Search;
+use crate::cli::files::Files;
+use crate::cli::output::{LineKind, Printer};
+use crate::cli::send;
+use crate::exit::ExitStatus;
+use crate::terminal::visible;
+
+use context::ContextPrinter;
+use records::{InputSample, PipedRecord, RecordReader};
+
+/// Whether the query and the flags need only one record at a time.
+pub(super) fn can_stream(command: &GrepCommand, query: &Query) -> bool {
+    let is_of_records = !query.makes_table() && !query.asks_for_patterns() && !command.chart;
+    let has_limit = command.limit.is_some_and(|limit| limit > 0) && !command.count;
+    let needs_all = command.request || has_limit && (command.ids || command.context() != (0, 0));
+    is_of_records
+        && query.is_row_by_row()
+        && !query.asks_for_requests()
+        && (command.output.quiet || !needs_all)
+}
+
+/// Reads the input to its end, or with `--quiet` to the first match.
+pub(super) fn run(
+    command: &GrepCommand,
+    files: &Files,
+    query: &Query,
+) -> anyhow::Result<ExitStatus> {
+    notes::before_reading_stdin(command);
+    let search = typed_search(command, query)?;
+    let mut printer = command.printer(command.output.stdout()?, query);
+    let reader = RecordReader::new(command, query, search.range, printer.prints_lines());
+    let mut matches = Matches {
+        command,
+        found: 0,
+        ids: BTreeSet::new(),
+        newest: VecDeque::new(),
+        context: ContextPrinter::new(command.context()),
+    };
+    let sample = reader.for_each(send::stdin()?, &mut |piped| match piped {
+        Some(record) => matches.take(record, &mut printer),
+        None => printer.flush().map(|()| ControlFlow::Continue(())),
+    })?;
+
+    matches.newest.iter().try_for_each(|record| record.print(&mut printer, LineKind::None))?;
+    if command.count && !command.output.quiet {
+        printer.output.line(&matches.found.to_string())?;
+    }
+    printer.finish(&command.output)?;
+    if matches.found > 0 {
+        return Ok(ExitStatus::Found);
+    }
+
+    // The result stands if there is no room for a server.
+    drop(print_hints(command, files, &search, &sample));
+    Ok(ExitStatus::Nothing)
+}
+
+/// Asks the server of `--file` why nothing has matched in the start of the input.
+fn print_hints(
+    command: &GrepCommand,
+    files: &Files,
+    search: &Search,
+    sample: &InputSample,
+) -> anyhow::Result<()> {
+    if command.output.quiet || sample.bodies.is_empty() {
+        return Ok(());
+    }
+    let client = files.load_sample(&sample.bodies, sample.is_whole)?;
+    let notes = if sample.is_whole { client.count(search)?.notes.texts() } else { Vec::new() };
+    command.output.notes(&notes);
+    let printed = Printed { has_matches: false, notes: &notes, names_time: false };
+    notes::print(command, &client, search, &printed);
+    Ok(())
+}
+
+/// Prints what the flags ask for of each match.
+struct Matches<'c> {
+    command: &'c GrepCommand,
+    found: usize,
+    /// The ids that were printed.
+    ids: BTreeSet<Option<CanonicalId>>,
+    /// With `--limit`, the matches that are printed at the end.
+    newest: VecDeque<PipedRecord>,
+    context: ContextPrinter,
+}
+
+impl Matches<'_> {
+    fn take(
+        &mut self,
+        record: PipedRecord,
+        printer: &mut Printer,
+    ) -> anyhow::Result<ControlFlow<()>> {
+        let command = self.command;
+        self.found += usize::from(record.is_match);
+        if command.output.quiet || command.count {
+            let is_done = command.output.quiet && record.is_match;
+            return Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) });
+        }
+
+        if command.ids {
+            let id = record.id.filter(|id| self.ids.insert(CanonicalId::of(id)));
+            id.map(|id| printer.output.line(&visible(&id))).transpose()?;
+        } else if let Some(limit) = command.limit.filter(|limit| *limit > 0) {
+            self.keep(record, limit);
+        } else {
+            self.context.take(record, printer)?;
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn keep(&mut self, record: PipedRecord, limit: usize) {
+        if let Some(last) = self.newest.back_mut().filter(|_| record.is_rest) {
+            last.lines = format!("{}\n{}", last.lines, record.lines);
+        } else if record.is_match {
+            self.newest.push_back(record);
+            self.newest.drain(..self.newest.len().saturating_sub(limit));
+        }
+    }
+}
+
+impl PipedRecord {
+    /// Prints the lines that the record came in, or the record in the format of the flags.
+    fn print(&self, printer: &mut Printer, mark: LineKind) -> anyhow::Result<()> {
+        match &self.json {
+            Some(json) => printer.record(json, mark),
+            None => printer.sent_lines(&self.lines, &self.fields, mark),
+        }
+    }
+}
