@@ -241,7 +241,8 @@ fn what_cannot_be_read_is_named() {
     }
 
     let counted = machine.piped(&["grep", "--stdin", "| count()"], whole[..whole.len() / 2].into());
-    assert_eq!((counted.status.code(), counted.stdout.len()), (Some(2), 0), "{counted:?}");
+    assert_eq!(counted.status.code(), Some(2), "{counted:?}");
+    assert!(text(&counted.stderr).contains("stdin: incomplete"), "{counted:?}");
 
     let mut command = machine.command(&["errors", "--file", "logs/app.log"]);
     let output = run(command.env("TMPDIR", machine.work.path().join("none")));

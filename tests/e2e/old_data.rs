@@ -1,6 +1,7 @@
 //! Tests that the folders and backups of all releases give the same records while their shards are
 //! rewritten. The store runs in this process, on a disk that the test controls.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -117,10 +118,13 @@ fn questions(store: &Store) -> Vec<Predicate> {
     questions
 }
 
-/// The records of all tenants for each question.
-fn answers(store: &Store, questions: &[Predicate]) -> Vec<Vec<Record>> {
-    let tenants = store.tenants();
-    let answer = |question| tenants.iter().flat_map(|it| search(store, it, question)).collect();
+/// The records of all tenants for each question. They are text, because some have a NaN.
+fn answers(store: &Store, questions: &[Predicate]) -> Vec<Vec<String>> {
+    let tenants = BTreeSet::from_iter(store.tenants());
+    let answer = |question| {
+        let records = tenants.iter().flat_map(|it| search(store, it, question));
+        records.map(|record| format!("{record:?}")).collect()
+    };
     questions.iter().map(answer).collect()
 }
 

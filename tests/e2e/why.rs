@@ -31,7 +31,11 @@ pub(crate) fn incident() -> Server {
 #[test]
 fn the_cause_has_a_pod_journeys_that_open_and_a_query_for_its_records() {
     let server = incident();
-    let answer = server.get("/api/v1/why", &[("start", START)]).expect(200);
+    let until_now = server.get("/api/v1/why", &[("start", START)]).expect(200);
+    assert!(until_now.to_string().contains("has sent nothing"), "{until_now}");
+
+    let range = [("start", START), ("end", "2026-01-05T10:19:59Z")];
+    let answer = server.get("/api/v1/why", &range).expect(200);
     let [cause] = answer["causes"].as_array().unwrap().as_slice() else { panic!("{answer}") };
     assert_eq!((&cause["service"], &cause["kind"]), (&json!("stock"), &json!("errors")));
     assert_eq!(

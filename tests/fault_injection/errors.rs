@@ -409,8 +409,9 @@ fn a_confirmed_retention_rewrites_the_only_shard_of_a_full_disk() {
 /// Fault 35: a file system on which no more files can be created.
 #[test]
 fn a_disk_without_free_inodes_rejects_records_until_files_are_removed() {
-    let disk = Tmpfs::of("size=64m,nr_inodes=24");
-    std::fs::write(disk.path().join("filler"), "").unwrap();
+    let disk = Tmpfs::of("size=64m,nr_inodes=26");
+    let fillers = ["log", "shard", "run"].map(|name| disk.path().join(name));
+    fillers.iter().for_each(|filler| std::fs::write(filler, "").unwrap());
     let settings = settings(
         "[storage]\nflush_bytes = 50000\nmemtable_bytes_max = 1000000\nflush_interval_ms = 50\n\
          wal_segment_bytes = 100000\nmerge_rows_max = 1\n",
@@ -425,10 +426,11 @@ fn a_disk_without_free_inodes_rejects_records_until_files_are_removed() {
             status => panic!("unexpected status {status}"),
         }
         number += 1;
-        readiness(&address).contains("could not be flushed").then_some(())
+        // Timing decides whether the log or a shard is the first without a file.
+        readiness(&address).contains("No space left").then_some(())
     });
     assert_eq!(found(&address), sent, "it answers");
-    std::fs::remove_file(disk.path().join("filler")).unwrap();
+    fillers.iter().for_each(|filler| std::fs::remove_file(filler).unwrap());
     poll("it is ready again", || {
         try_get(&format!("{address}/readyz"), &[])
             .is_ok_and(|answer| answer.status == 200)

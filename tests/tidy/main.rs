@@ -165,6 +165,8 @@ fn disk_access(repository: &Repository) -> Vec<String> {
     let is_exempt = |path: &str| {
         path == "storage/src/disk.rs"
             || path.starts_with("src/")
+            // It writes certificates into memory for librdkafka.
+            || path == "ingest/kafka/src/config.rs"
             || is_build_tool(path)
             || is_test_file(path)
     };

@@ -176,11 +176,11 @@ mod tests {
     #[test]
     fn differences_in_every_format() {
         let fields: Vec<Box<RawValue>> = serde_json::from_str(
-            r#"[{"field":"zone","score":0.7,"values":[
+            r#"[{"field":"zone","score":0.7,"is_outcome":false,"values":[
                   {"value":"eu-\u001b[1ma","selected":85,"selected_total":90,"baseline":20,"baseline_total":3000,"score":0.7},
                   {"value":null,"selected":0,"selected_total":90,"baseline":1000,"baseline_total":4000,"score":-0.2},
                   {"value":"b","selected":5,"selected_total":90,"baseline":0,"baseline_total":0,"score":0.0}]},
-                {"field":"pod","score":0.1,"values":[{"value":"c","selected":1,"selected_total":9,"baseline":0,"baseline_total":9,"score":0.1}]}]"#,
+                {"field":"pod","score":0.1,"is_outcome":false,"values":[{"value":"c","selected":1,"selected_total":9,"baseline":0,"baseline_total":9,"score":0.1}]}]"#,
         )
         .unwrap();
         let fields = rows::parse::<FieldDifference>(&fields).unwrap();

@@ -316,11 +316,15 @@ mod tests {
         }
     }
 
+    fn row_with_pair(message: &str, key: &str, value: &str, kind: PairKind) -> Row {
+        let pair = RowPair { key: key.to_owned(), value: MarkedText::plain(value), kind };
+        Row { message: MarkedText::plain(message), pairs: vec![pair] }
+    }
+
     #[test]
     fn a_row_has_the_message_and_the_ids_that_it_lacks() {
         let mut record = record("info", 9, r#"{"msg":"not paid","request_id":"req-1"}"#);
-        record.short_body = Some("not paid".to_owned());
-        record.request_ids = vec!["req-1".to_owned()];
+        record.row = Some(row_with_pair("not paid", "request_id", "req-1", PairKind::Id));
         let row = RecordFormatter::default().record(&record, &TimeZone::UTC, 4, 0);
         assert!(row.ends_with("INFO  nova not paid  request_id=req-1"), "{row}");
     }
@@ -340,7 +344,7 @@ mod tests {
     #[test]
     fn attributes_are_cut_to_the_terminal() {
         let mut record = record("info", 9, "accepted");
-        record.attributes.insert("long".to_owned(), "x".repeat(500).into());
+        record.row = Some(row_with_pair("accepted", "long", &"x".repeat(500), PairKind::Field));
         let formatter = RecordFormatter { columns: Some(80), ..RecordFormatter::default() };
         let line = formatter.record(&record, &TimeZone::UTC, 6, 0);
         assert_eq!(width(&line), 80, "{line}");
