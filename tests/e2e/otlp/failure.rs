@@ -249,8 +249,13 @@ fn otlp_44_a_failed_write_to_the_log_has_a_retry_hint() {
         );
         assert!(refused.retry_after.unwrap().parse::<u64>().unwrap() >= 1);
     }
-    let ready = server.get("/readyz", &[]);
-    let reasons = ready.expect(503)["reasons"].clone();
+
+    // Maintenance may probe the disk with a smaller file meanwhile, and then forgets the failure.
+    let reasons = poll("a server that is not ready", || {
+        export(&server, ENDPOINTS[0], "identity", &one_log("refused")).unwrap_err();
+        let ready = server.get("/readyz", &[]);
+        (ready.status == 503).then(|| ready.expect(503)["reasons"].clone())
+    });
     assert!(reasons[0].as_str().unwrap().contains("the log cannot be written"), "{reasons}");
     assert!(server.search("*").is_empty());
 }
