@@ -5,10 +5,14 @@ use serde_json::json;
 
 use crate::harness::{poll, stdout_of};
 use crate::nodes::{Cluster, Node};
+use crate::proxy::{Fault, Proxy};
 use crate::records::{assert_has_lines, lines};
 use crate::recovery::reports;
 use crate::relay::Relay;
 use crate::servers::{Postgres, catalog_at};
+
+/// The part of a DeleteObjects request that names a log object.
+const LOG_DELETION: &str = "<Key>logs/_needle/log/";
 
 fn node_behind(cluster: &Cluster, role: &str, relay: &Relay) -> Node {
     Node::start(cluster.serve(role).env("NEEDLE_CATALOG", catalog_at(relay.port)))
@@ -41,6 +45,45 @@ fn a_version_that_a_failover_gave_out_twice_is_noticed_and_both_commits_are_kept
     poll("complete answers", || one.is_complete().then_some(()));
     assert_has_lines(&one.url(), 400);
     cluster.succeeds(&["check"]);
+}
+
+#[test]
+fn garbage_of_the_old_primary_does_not_take_a_commit_with_the_same_version_from_the_new_one() {
+    let mut cluster = Cluster::start();
+    cluster.configure("[cluster]\nlease_ms = 3000");
+    let [(collector, late, its_store), (ingest, early, other_store)] =
+        ["all", "ingest"].map(|role| {
+            let (relay, store) = (Relay::to(cluster.postgres.port), Proxy::to(cluster.s3().port));
+            let mut command = cluster.serve(role);
+            command.env("NEEDLE_CATALOG", catalog_at(relay.port));
+            command.env("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", store.port));
+            (Node::start(&mut command), relay, store)
+        });
+    early.point_to(None);
+    let standby = Postgres::standby_of(cluster.postgres.port);
+    standby.promote();
+
+    // The failover comes while the collector deletes the log object of a lost commit.
+    collector.send(&lines(0..100));
+    *its_store.fault.lock() = Fault::Hold(LOG_DELETION);
+    collector.flush(false);
+    poll("the deletion", || {
+        (*its_store.fault.lock() == Fault::Holding(LOG_DELETION)).then_some(())
+    });
+    late.point_to(None);
+    cluster.postgres = standby;
+
+    // The journal would show this node the loss.
+    *other_store.fault.lock() = Fault::Hold("journal");
+    early.point_to(Some(cluster.postgres.port));
+    ingest.send(&lines(100..200));
+    late.point_to(Some(cluster.postgres.port));
+    *its_store.fault.lock() = Fault::None;
+    *other_store.fault.lock() = Fault::None;
+
+    poll("the loss", || (collector.metric("needle_cluster_catalog_lost") == 1).then_some(()));
+    poll("complete answers", || collector.is_complete().then_some(()));
+    assert_has_lines(&collector.url(), 200);
 }
 
 /// A cluster whose catalog lacks the last 50 of 100 lines. No process knows of it.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
+use crate::harness::poll;
 use crate::relay::copy;
 
 /// What the proxy does with requests.
@@ -22,6 +23,10 @@ pub(crate) enum Fault {
     Status(&'static str, u16),
     /// The same for every such request.
     AlwaysStatus(&'static str, u16),
+    /// Requests with this text wait until the test sets another fault.
+    Hold(&'static str),
+    /// What `Hold` becomes when a request waits.
+    Holding(&'static str),
 }
 
 pub(crate) struct Proxy {
@@ -58,6 +63,16 @@ fn relay(mut client: &TcpStream, server: &TcpStream, fault: &Mutex<Fault>) {
         });
         copy(client, server, |bytes| {
             let has = |text: &str| memchr::memmem::find(bytes, text.as_bytes()).is_some();
+            poll("the end of a hold", || {
+                let mut fault = fault.lock();
+                match *fault {
+                    Fault::Hold(text) | Fault::Holding(text) if has(text) => {
+                        *fault = Fault::Holding(text);
+                        None
+                    }
+                    _ => Some(()),
+                }
+            });
             let mut fault = fault.lock();
             match *fault {
                 Fault::CutOff => is_cut = true,
@@ -76,7 +91,7 @@ fn relay(mut client: &TcpStream, server: &TcpStream, fault: &Mutex<Fault>) {
                         *fault = Fault::None;
                     }
                 }
-                Fault::None | Fault::Status(..) | Fault::AlwaysStatus(..) => {}
+                _ => {}
             }
             !is_cut
         });

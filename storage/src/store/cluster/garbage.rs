@@ -182,7 +182,8 @@ impl Node {
         let forgetting = "with gone as (
                 delete from log_objects where version = any($1) returning flushed)
             update head set forgotten = greatest(forgotten, (select max(flushed) from gone))";
-        Ok(self.catalog.transaction(async |c| c.query(forgetting, &[&versions]).await.map(drop))?)
+        self.catalog.in_known_history(async |c| c.query(forgetting, &[&versions]).await)?;
+        Ok(())
     }
 
     fn delete_runs(&self, store: &StoreInner, horizon: i64) -> Result<(), String> {
@@ -194,7 +195,8 @@ impl Node {
             let (run, pieces): (i64, i32) = (row.get(0), row.get(1));
             let deleted = store.shard_writer.id_index.delete_run(run as u64, pieces as u32);
             deleted.map_err(|error| error.to_string())?;
-            let forgotten = self.catalog.transaction(async |c| c.query(forgetting, &[&run]).await);
+            let forgotten =
+                self.catalog.in_known_history(async |c| c.query(forgetting, &[&run]).await);
             forgotten.map_err(|error| error.to_string())?;
         }
         Ok(())

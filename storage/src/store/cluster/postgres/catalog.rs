@@ -137,6 +137,20 @@ impl PostgresCatalog {
         self.database.transaction(work).map_err(|error| self.failed(error))
     }
 
+    /// Runs a transaction on rows that the caller knows by their numbers, from an earlier one. It
+    /// fails while writes are stopped, because after a failover these numbers may name other rows.
+    pub(crate) fn in_known_history<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError>,
+    ) -> Result<T, CatalogError> {
+        self.transaction(async |connection| {
+            if connection.head().await?.is_lost {
+                return Err(CallError::Stopped);
+            }
+            work(connection).await
+        })
+    }
+
     /// Runs a transaction that lists new objects. It fails if one of them may have been deleted
     /// because its claim has ended.
     pub(crate) fn publishing(
@@ -259,7 +273,7 @@ impl Catalog for PostgresCatalog {
 
     fn forget_tombstones(&self, numbers: &[u64]) -> Result<(), CatalogError> {
         let numbers: Vec<i64> = numbers.iter().map(|number| *number as i64).collect();
-        self.transaction(async |connection| {
+        self.in_known_history(async |connection| {
             let forgetting = "delete from tombstones where number = any($1)";
             connection.query(forgetting, &[&numbers]).await?;
             note_tombstones(connection).await
