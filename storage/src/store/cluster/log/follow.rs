@@ -184,6 +184,10 @@ impl Node {
         let round = self.follower.rounds.fetch_add(1, Ordering::AcqRel) + 1;
         self.metrics.catch_ups.inc();
         match self.follow(store, copy, patience) {
+            // Queries did not wait for this round, so it may lack what was committed before them.
+            Ok(()) if self.follower.is_outdated.swap(false, Ordering::AcqRel) => {
+                return self.run_round(store, copy, patience);
+            }
             Ok(()) => {
                 if copy.outdated_since.take().is_some() {
                     tracing::info!("the catalog answers again");
