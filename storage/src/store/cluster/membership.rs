@@ -71,17 +71,12 @@ impl Membership {
         let ending = "delete from claims where claim = any(array(
             select claim from claims join claimed using (claim)
             where starts_with(name, $1) and until < now() for update of claims skip locked))";
-        // A query node of catalog format 4 holds a job with a document, and comes first.
-        let members = "select claim, 1, split_part(name, ' ', 3) from claimed
-                where starts_with(name, $1)
-            union all select 0, 0, '' from files where name = 'metadata/leases/_all/' || $2
-                and exists (select from nodes where format is null and roles like '%query%'
-                    and closed is null and alive_until > now())
-            order by 2, 3 desc, 1";
+        let members = "select claim from claimed where starts_with(name, $1)
+            order by split_part(name, ' ', 3) desc, claim";
         self.catalog.for_client(async |connection| {
             claim.renew_in(connection).await?;
             connection.query(ending, &[&prefix]).await?;
-            let rows = connection.query(members, &[&prefix, &self.job]).await?;
+            let rows = connection.query(members, &[&prefix]).await?;
             Ok(rows.iter().position(|row| row.get::<_, i64>(0) == claim.number))
         })
     }

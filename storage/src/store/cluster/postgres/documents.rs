@@ -1,7 +1,6 @@
 //! Keeps the documents of a cluster in the table `files` of its catalog, by their path.
 //!
-//! Nodes of format 1 use the same rows for tokens and saved searches. They lock a row
-//! as this module does, and may leave one without content, which stands for no document.
+//! A row without content stands for no document. Catalogs of format 1 have such rows.
 
 use std::sync::Arc;
 
@@ -25,7 +24,7 @@ pub fn cluster_metadata(settings: &ClusterSettings) -> Result<Arc<dyn MetadataSt
 }
 
 /// The kinds that the journal leaves out. A restored session could be one that was ended since.
-/// Only nodes of catalog format 4 write the other two.
+/// The other two are left over from catalog format 4.
 pub(crate) const UNJOURNALLED_KINDS: [&str; 3] = ["sessions", "leases", "kafka-members"];
 /// The kinds that nodes write again and again by themselves. The ranges of a deletion reach the
 /// journal with that deletion.
