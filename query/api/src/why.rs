@@ -69,9 +69,8 @@ pub struct Cause {
     pub id: String,
     /// The name of the culprit. For a customer, the `service.name` with the strongest evidence.
     pub service: String,
-    /// What is at fault. It is never null.
-    #[schema(required)]
-    pub culprit: Option<Culprit>,
+    /// What is at fault.
+    pub culprit: Culprit,
     /// The operation of the strongest evidence, if it has one.
     pub operation: Option<String>,
     /// What kind of incident it is.
@@ -188,11 +187,9 @@ pub struct Alternative {
 impl Cause {
     /// The name of its culprit, with what that is unless it is a service: `eu-1b (zone)`.
     pub fn title(&self) -> String {
-        match &self.culprit {
-            Some(Culprit { kind, name, .. }) if *kind != CulpritKind::Service => {
-                format!("{name} ({})", crate::name_of(kind))
-            }
-            _ => self.service.clone(),
+        match self.culprit.kind {
+            CulpritKind::Service => self.service.clone(),
+            kind => format!("{} ({})", self.culprit.name, crate::name_of(kind)),
         }
     }
 }

@@ -240,7 +240,7 @@ pub(super) fn range_of(rule: &Rule, time: UnixNanos, length_min_ns: u64) -> Rang
 fn records_of(cause: &Cause) -> Option<String> {
     let journeys = cause.evidence.first().into_iter().flat_map(|first| &first.journeys);
     let ids = Vec::from_iter(journeys.map(|id| condition_text("id", id))).join(" OR ");
-    let has_records = cause.culprit.as_ref().is_none_or(|it| it.kind == CulpritKind::Service);
+    let has_records = cause.culprit.kind == CulpritKind::Service;
     match ids.is_empty() {
         true => Some(cause.query.clone()).filter(|query| !query.is_empty()),
         false if has_records => {

@@ -104,7 +104,7 @@ pub(super) fn labels_of_causes(rule: &Rule, known: &KnownAlerts, causes: &[Cause
 
 /// Returns the label `affected_service` for a cause whose `service` names no service.
 pub(super) fn routing_labels(cause: &Cause) -> Labels {
-    let is_service = cause.culprit.as_ref().is_none_or(|it| it.kind == CulpritKind::Service);
+    let is_service = cause.culprit.kind == CulpritKind::Service;
     let affected = &cause.evidence_service;
     if is_service || affected.is_empty() || *affected == cause.service {
         return Labels::new();

@@ -62,7 +62,7 @@ pub(super) fn cause(
     Cause {
         id: id(timeline, first),
         service: text(service),
-        culprit: Some(culprit(timeline, incident, first.blame.culprit)),
+        culprit: culprit(timeline, incident, first.blame.culprit),
         operation: Some(first.operation)
             .filter(|it| it.is_some() && first.service == service)
             .map(text),

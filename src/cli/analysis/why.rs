@@ -131,9 +131,7 @@ fn lines(
 
 fn details(cause: &Cause) -> Vec<(&'static str, String)> {
     let mut details = vec![("root cause", cause.summary.clone())];
-    details.extend(
-        cause.culprit.iter().flat_map(|it| it.statement.clone()).map(|it| ("statement", it)),
-    );
+    details.extend(cause.culprit.statement.clone().map(|it| ("statement", it)));
     details.push(("confidence", format!("{:.0} %", 100.0 * cause.confidence)));
     let alternatives = cause.alternative.iter();
     details.extend(alternatives.map(|it| ("or", format!("{}. {}", it.culprit.name, it.summary))));
@@ -172,6 +170,7 @@ mod tests {
     fn a_cause_is_wrapped_and_shows_control_characters() {
         let cause: Cause = serde_json::from_str(
             r#"{"service":"pay\u001bment","operation":null,"kind":"errors","confidence":0.9,
+                "culprit":{"kind":"service","name":"pay\u001bment"},
                 "summary":"payment fails in 40 % of its requests (usually 0 %).","requests":1200,
                 "began":"2026-11-19T22:59:00Z","ended":"2026-11-20T08:10:00Z","query":"status:error",
                 "has_ids":true,"id":"1","score":1,"baseline_start":null,"baseline_end":null,"failed_requests":0,

@@ -149,7 +149,7 @@ fn flooded(flood: usize, fault: impl Fn(&mut Hop)) -> Case {
 fn only(case: &Case, kind: CulpritKind, name: &str) -> Cause {
     let answer = case.why();
     let [cause] = &answer.causes[..] else { panic!("{:#?}", answer.causes) };
-    let culprit = cause.culprit.as_ref().unwrap();
+    let culprit = &cause.culprit;
     assert_eq!((culprit.kind, culprit.name.as_str()), (kind, name), "{cause:#?}");
     assert!(cause.summary.contains(name), "{}", cause.summary);
     let is_silence = |text: &str| text.contains("sent nothing");
@@ -181,7 +181,7 @@ fn a_slow_database_is_one_cause_for_all_its_users() {
 #[test]
 fn one_slow_statement_is_named_and_its_only_caller_is_the_alternative() {
     let cause = only(&slow(|hop| hop.name.ends_with("carts")), CulpritKind::Database, DATABASE);
-    assert_eq!(cause.culprit.unwrap().statement.as_deref(), Some("SELECT a FROM carts"));
+    assert_eq!(cause.culprit.statement.as_deref(), Some("SELECT a FROM carts"));
     assert_eq!(cause.alternative.unwrap().culprit.name, "cart");
     assert!(cause.confidence < 0.9, "{}", cause.confidence);
 }

@@ -245,7 +245,7 @@ fn a_second_error_names_an_instance_only_if_the_other_one_never_has_it() {
                 _ => None,
             };
         });
-        let instances = causes.iter().filter_map(|it| it.culprit.as_ref()?.instance.as_deref());
+        let instances = causes.iter().filter_map(|it| it.culprit.instance.as_deref());
         assert_eq!(Vec::from_iter(instances), expected);
     }
 }

@@ -133,7 +133,7 @@ fn logs_without_a_version_do_not_blame_the_only_version() {
         request.time_out();
         request.warn("the pool is empty");
     });
-    assert_eq!(cause.culprit.as_ref().unwrap().version, None, "{cause:#?}");
+    assert_eq!(cause.culprit.version, None, "{cause:#?}");
 }
 
 #[test]

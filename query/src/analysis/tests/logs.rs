@@ -42,7 +42,7 @@ fn the_error_beside_a_message_tells_faults_apart_and_names_the_callee() {
     assert_eq!(cause_of("dial tcp stock:8080: connection refused").service, "stock");
     let cause = cause_of("dial tcp pg-main:5432: connection refused");
     assert_eq!(cause.service, "pg-main");
-    let culprit = cause.culprit.unwrap();
+    let culprit = cause.culprit;
     assert_eq!((culprit.kind, culprit.name.as_str()), (CulpritKind::Database, "pg-main"));
     assert_eq!(cause_of("connect ECONNREFUSED 10.0.0.7:5432").service, "10.0.0.7:5432");
     assert_eq!(cause_of("call to stock failed: connection refused").service, "stock");

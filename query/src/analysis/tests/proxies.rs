@@ -122,7 +122,7 @@ fn an_instance_that_does_not_answer_is_named_with_its_address() {
         is_hit
     });
     assert!(cause.summary.contains("HTTP 504 for 10.0.0.8:80"), "{cause:#?}");
-    assert_eq!(cause.culprit.unwrap().instance.as_deref(), Some("orders-1"));
+    assert_eq!(cause.culprit.instance.as_deref(), Some("orders-1"));
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn an_instance_that_stops_is_named_although_no_error_has_its_address() {
         _ => request.succeed(),
     });
     assert_eq!(cause.service, "stock", "{cause:#?}");
-    assert_eq!(cause.culprit.unwrap().instance.as_deref(), Some("stock-0"));
+    assert_eq!(cause.culprit.instance.as_deref(), Some("stock-0"));
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn write_cause(text: &mut Text, cause: &Cause) {
         cause.confidence
     ));
     text.line(&format!("  {}", cause.summary));
-    if let Some(statement) = cause.culprit.as_ref().and_then(|it| it.statement.as_ref()) {
+    if let Some(statement) = &cause.culprit.statement {
         text.line(&format!("  statement: {statement}"));
     }
     if let Some(other) = &cause.alternative {

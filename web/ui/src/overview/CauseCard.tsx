@@ -154,7 +154,7 @@ const NAME_CLASS = "culprit-name font-semibold wrap-anywhere";
 
 /** A service and a target have a page. */
 function CulpritName({ cause: { culprit, service }, q }: { cause: Cause; q: string | undefined }) {
-  if (!culprit || culprit.kind === "service") {
+  if (culprit.kind === "service") {
     return <ServiceLink name={service} q={q} wraps className="font-semibold hover:underline" />;
   }
   const { kind, name } = culprit;
@@ -216,7 +216,7 @@ function Details({ cause, range }: DetailsProps) {
   );
   return (
     <dl className="incident-reason mt-1.5">
-      {culprit?.statement && (
+      {culprit.statement && (
         <div>
           <dt>Statement</dt>
           <dd className="line-clamp-3 font-mono text-xs">{visibleText(culprit.statement)}</dd>
