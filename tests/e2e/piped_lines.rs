@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Output, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::{finish, needle, stdout_of};
 
@@ -67,6 +67,27 @@ fn lines_keep_their_envelope_and_need_no_temporary_folder() {
         let output = finish(&mut grep.stdout(Stdio::piped()).spawn().unwrap(), "the end of grep");
         assert_eq!((output.status.code(), output.stdout), (Some(code), printed.into_bytes()));
     }
+}
+
+#[test]
+fn sorted_limited_and_related_lines_keep_their_envelope() {
+    let [a, b, c] = [("a", 30), ("b", 10), ("c", 20)].map(|(name, ms)| {
+        let log = format!("msg={name} ms={ms} request_id=order-471{}\n", u8::from(name == "a"));
+        json!({"log": log, "stream": "stdout", "time": "2026-01-01T00:00:00Z"}).to_string() + "\n"
+    });
+    let lines = [a.as_str(), &b, &c].concat();
+    assert_eq!(grep(&["| sort ms"], &lines), [b.as_str(), &c, &a].concat());
+    assert_eq!(grep(&["-m1", "| sort -ms"], &lines), a);
+    assert_eq!(grep(&["| sort ms | limit 1"], &lines), b);
+    assert_eq!(grep(&["ms:10 | where journey(ms:20)"], &lines), b);
+    assert_eq!(grep(&["-m1", "-B1"], &lines), format!("  {b}> {c}"));
+}
+
+#[test]
+fn the_newest_matches_have_their_context() {
+    let lines = "hit 1\na\nhit 2\nb\nc\nd\ne\nf\nhit 3\ng\nh\ni\nj\n";
+    let printed = "  hit 1\n  a\n> hit 2\n  b\n--\n  e\n  f\n> hit 3\n  g\n";
+    assert_eq!(grep(&["-m2", "-B2", "-A1", "hit"], lines), printed);
 }
 
 #[test]

@@ -142,7 +142,7 @@ pub(crate) fn run(mut command: GrepCommand) -> anyhow::Result<ExitStatus> {
 
     if let Some(files) = files::named() {
         let parsed = parse_query(&query)?;
-        if command.stdin && stdin::can_stream(&command, &parsed) {
+        if command.stdin && !stdin::needs_server(&command, &parsed) {
             return stdin::run(&command, files, &parsed);
         }
 

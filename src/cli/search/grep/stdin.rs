@@ -1,14 +1,14 @@
 //! Prints the matches of `--stdin` as they arrive, as the lines that they came in.
 //!
-//! `--stdin` is `--file -`, whose server answers all that needs more than one record, and gives the
-//! hints. Other queries store nothing: as in a tail, each record passes the server's reader, filter
-//! and steps. A stored record would lack the envelope of its line, and cost twice the time.
+//! `--stdin` is `--file -`, whose server makes tables and journeys, and gives the hints. Other
+//! queries store nothing: as in a tail, each record passes the server's reader, filter and steps. A
+//! stored record would lack the envelope of its line, and cost twice the time.
 
 mod context;
 mod records;
 mod steps;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use needle_query::Query;
@@ -23,18 +23,19 @@ use crate::cli::send;
 use crate::exit::ExitStatus;
 use crate::terminal::visible;
 
-use context::ContextPrinter;
+use context::{ContextPrinter, NewestMatches};
 use records::{InputSample, PipedRecord, RecordReader};
 
-/// Whether the query and the flags need only one record at a time.
-pub(super) fn can_stream(command: &GrepCommand, query: &Query) -> bool {
-    let is_of_records = !query.makes_table() && !query.asks_for_patterns() && !command.chart;
-    let has_limit = command.limit.is_some_and(|limit| limit > 0) && !command.count;
-    let needs_all = command.request || has_limit && (command.ids || command.context() != (0, 0));
-    is_of_records
-        && query.is_row_by_row()
-        && !query.asks_for_requests()
-        && (command.output.quiet || !needs_all)
+/// Whether the query or the flags need the server of `--file`.
+pub(super) fn needs_server(command: &GrepCommand, query: &Query) -> bool {
+    let makes_table = query.makes_table() || query.asks_for_patterns() || command.chart;
+    let needs_journeys = command.request || command.ids && limit(command).is_some();
+    makes_table || query.asks_for_requests() || needs_journeys && !command.output.quiet
+}
+
+/// The number of matches to print, unless all are wanted.
+fn limit(command: &GrepCommand) -> Option<usize> {
+    command.limit.filter(|limit| *limit > 0 && !command.count)
 }
 
 /// Reads the input to its end, or with `--quiet` to the first match.
@@ -51,7 +52,7 @@ pub(super) fn run(
         command,
         found: 0,
         ids: BTreeSet::new(),
-        newest: VecDeque::new(),
+        newest: NewestMatches::default(),
         context: ContextPrinter::new(command.context()),
     };
     let sample = reader.for_each(send::stdin()?, &mut |piped| match piped {
@@ -59,7 +60,9 @@ pub(super) fn run(
         None => printer.flush().map(|()| ControlFlow::Continue(())),
     })?;
 
-    matches.newest.iter().try_for_each(|record| record.print(&mut printer, LineKind::None))?;
+    for record in matches.newest.records {
+        matches.context.take(record, &mut printer)?;
+    }
     if command.count && !command.output.quiet {
         printer.output.line(&matches.found.to_string())?;
     }
@@ -97,8 +100,8 @@ struct Matches<'c> {
     found: usize,
     /// The ids that were printed.
     ids: BTreeSet<Option<CanonicalId>>,
-    /// With `--limit`, the matches that are printed at the end.
-    newest: VecDeque<PipedRecord>,
+    /// With `--limit`, what is printed at the end.
+    newest: NewestMatches,
     context: ContextPrinter,
 }
 
@@ -118,21 +121,12 @@ impl Matches<'_> {
         if command.ids {
             let id = record.id.filter(|id| self.ids.insert(CanonicalId::of(id)));
             id.map(|id| printer.output.line(&visible(&id))).transpose()?;
-        } else if let Some(limit) = command.limit.filter(|limit| *limit > 0) {
-            self.keep(record, limit);
+        } else if let Some(limit) = limit(command) {
+            self.newest.keep(record, limit, command.context());
         } else {
             self.context.take(record, printer)?;
         }
         Ok(ControlFlow::Continue(()))
-    }
-
-    fn keep(&mut self, record: PipedRecord, limit: usize) {
-        if let Some(last) = self.newest.back_mut().filter(|_| record.is_rest) {
-            last.lines = format!("{}\n{}", last.lines, record.lines);
-        } else if record.is_match {
-            self.newest.push_back(record);
-            self.newest.drain(..self.newest.len().saturating_sub(limit));
-        }
     }
 }
 

@@ -62,3 +62,35 @@ impl ContextPrinter {
         Ok(())
     }
 }
+
+/// The last matches of a pipe, with the records around them.
+#[derive(Default)]
+pub(super) struct NewestMatches {
+    pub(super) records: VecDeque<PipedRecord>,
+    matches: usize,
+}
+
+impl NewestMatches {
+    /// Takes the next record, and forgets what the last `limit` matches do not need.
+    pub(super) fn keep(&mut self, record: PipedRecord, limit: usize, context: (usize, usize)) {
+        let (records, (before, after)) = (&mut self.records, context);
+        if let Some(last) = records.back_mut().filter(|_| record.is_rest) {
+            last.lines = format!("{}\n{}", last.lines, record.lines);
+            return;
+        }
+        self.matches += usize::from(record.is_match);
+        records.push_back(record);
+
+        // One record stays between two contexts, so that the gap is printed.
+        let since_match = records.iter().rev().take_while(|it| !it.is_match).count();
+        if since_match > after.saturating_add(before).saturating_add(1) {
+            records.remove(records.len() - 1 - before);
+        }
+        if self.matches > limit {
+            self.matches -= 1;
+            records.iter_mut().filter(|it| it.is_match).take(1).for_each(|it| it.is_match = false);
+            let first_match = records.iter().take_while(|it| !it.is_match).count();
+            records.drain(..first_match.saturating_sub(before));
+        }
+    }
+}

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use needle_ingest::{BodyFilter, IngestSettings, Previewer};
 use needle_query::Query;
 use needle_storage::model::{Record, RecordsView, Tenant, UnixNanos, Value};
-use needle_storage::predicate::Predicate;
 use needle_storage::{BodyFormat, RawRequest};
 use serde_json::value::RawValue;
 
@@ -42,6 +41,8 @@ pub(super) struct PipedRecord {
     pub(super) id: Option<String>,
     /// The fields that steps have set, as they are printed behind its first line.
     pub(super) fields: String,
+    /// Its position among the rows that steps have made.
+    pub(super) rank: usize,
 }
 
 /// The first lines of the input.
@@ -53,7 +54,7 @@ pub(super) struct InputSample {
 /// Reads records and applies the query.
 pub(super) struct RecordReader<'c> {
     command: &'c GrepCommand,
-    predicate: Predicate,
+    query: &'c Query,
     steps: Option<Steps>,
     range: TimeRange,
     previewer: Previewer,
@@ -63,19 +64,19 @@ pub(super) struct RecordReader<'c> {
 /// Takes each record, and `None` when all that have arrived were passed on.
 type TakeRecord<'t> = dyn FnMut(Option<PipedRecord>) -> anyhow::Result<ControlFlow<()>> + 't;
 
-type MakeRecord<'m, T> = dyn Fn(String, bool, &dyn Fn() -> Record) -> anyhow::Result<T> + 'm;
+type MakeRecord<'m, T> = dyn Fn(String, bool, &dyn Fn() -> Record) -> T + 'm;
 
 impl<'c> RecordReader<'c> {
     pub(super) fn new(
         command: &'c GrepCommand,
-        query: &Query,
+        query: &'c Query,
         range: TimeRange,
         prints_lines: bool,
     ) -> RecordReader<'c> {
         command.output.notes(query.notes());
         RecordReader {
             command,
-            predicate: query.filter().clone(),
+            query,
             steps: Steps::of(query, range),
             range,
             previewer: Previewer::new(IngestSettings::default()),
@@ -90,7 +91,11 @@ impl<'c> RecordReader<'c> {
         take: &mut TakeRecord<'_>,
     ) -> anyhow::Result<InputSample> {
         let options = LineOptions { charset: self.command.files.encoding, ..Default::default() };
-        let filter = BodyFilter::of(&self.predicate).filter(|_| !self.has_context());
+        let needs_others =
+            self.has_context() || self.query.steps.iter().any(|step| step.needs_other_rows());
+        let filter = BodyFilter::of(self.query.filter()).filter(|_| !needs_others);
+        // The records for steps that wait for the end of the input.
+        let mut waiting: Vec<ReadRecord> = Vec::new();
         let mut sample = InputSample { bodies: Vec::new(), is_whole: true };
         let mut last_matched = false;
         for_each_body("stdin", input, options, PACE, &mut |mut body| {
@@ -104,7 +109,9 @@ impl<'c> RecordReader<'c> {
                 let lines = continuation(&mut body);
                 let rest =
                     PipedRecord { lines, is_match: true, is_rest: true, ..Default::default() };
-                if !rest.lines.is_empty() && take(Some(rest))?.is_break() {
+                if let Some(last) = waiting.last_mut().filter(|_| !rest.lines.is_empty()) {
+                    last.lines = format!("{}\n{}", last.lines, rest.lines);
+                } else if !rest.lines.is_empty() && take(Some(rest))?.is_break() {
                     return Ok(ControlFlow::Break(()));
                 }
             }
@@ -115,30 +122,57 @@ impl<'c> RecordReader<'c> {
                 last_matched = false;
                 return take(None);
             }
-            for record in self.records(body)? {
-                last_matched = record.is_match;
-                if take(Some(record))?.is_break() {
-                    return Ok(ControlFlow::Break(()));
-                }
+            if !self.query.is_row_by_row() {
+                let read = self.read(body, &ReadRecord::new)?;
+                last_matched = read.last().map_or(last_matched, |it| it.is_match);
+                waiting.extend(read.into_iter().filter(|it| it.is_match || needs_others));
+                return Ok(ControlFlow::Continue(()));
             }
-            take(None)
+            let records = self.records(body)?;
+            last_matched = records.last().map_or(last_matched, |it| it.is_match);
+            pass_on(records, take)
         })?;
+
+        if let Some(steps) = self.steps.as_ref().filter(|_| !waiting.is_empty()) {
+            let _ = pass_on(self.in_order(self.after_steps(steps, waiting)?), take)?;
+        }
         Ok(sample)
+    }
+
+    /// After `sort`, `--limit` takes the first matches. Context keeps the order of the input.
+    fn in_order(&self, mut records: Vec<PipedRecord>) -> Vec<PipedRecord> {
+        if self.query.sorts() {
+            let limit = super::limit(self.command).unwrap_or(usize::MAX);
+            records.iter_mut().for_each(|record| record.is_match &= record.rank < limit);
+            if !self.has_context() {
+                records.sort_by_key(|record| record.rank);
+            }
+        }
+        records
     }
 
     fn has_context(&self) -> bool {
         self.command.context() != (0, 0)
     }
 
-    /// A match for each row that the steps make. The other records can be their context.
     fn records(&self, body: LineBody) -> anyhow::Result<Vec<PipedRecord>> {
-        let Some(steps) = &self.steps else {
-            return self
-                .read(body, &|lines, is_match, record| self.record(lines, is_match, record));
-        };
-        let (outcomes, notes) = steps.run(self.read(body, &|lines, is_match, record| {
-            Ok(ReadRecord { lines, is_match, record: record() })
-        })?)?;
+        match &self.steps {
+            Some(steps) => self.after_steps(steps, self.read(body, &ReadRecord::new)?),
+            None => {
+                let read = self
+                    .read(body, &|lines, is_match, record| self.record(lines, is_match, record));
+                read?.into_iter().collect()
+            }
+        }
+    }
+
+    /// A match for each row that the steps make. The other records can be their context.
+    fn after_steps(
+        &self,
+        steps: &Steps,
+        read: Vec<ReadRecord>,
+    ) -> anyhow::Result<Vec<PipedRecord>> {
+        let (outcomes, notes) = steps.run(read)?;
         notes.iter().for_each(|text| self.command.output.note(&shown(text)));
 
         let mut records = Vec::new();
@@ -147,7 +181,7 @@ impl<'c> RecordReader<'c> {
                 records.push(self.record(lines, false, || record.clone())?);
                 continue;
             }
-            for row in rows {
+            for (rank, row) in rows {
                 let (body, fields): (Vec<_>, Vec<_>) =
                     row.fields.iter().partition(|(name, _)| name == "body");
                 let lines = body.first().map_or_else(|| lines.clone(), |(_, body)| body.text());
@@ -155,7 +189,7 @@ impl<'c> RecordReader<'c> {
                 let fields = fields.map(|(name, value)| (name.clone(), value.text()));
                 let fields = logfmt_pairs(Vec::from_iter(fields));
                 let piped = self.record(lines, true, || row.applied_to(record.clone()))?;
-                records.push(PipedRecord { fields, ..piped });
+                records.push(PipedRecord { fields, rank, ..piped });
             }
         }
         Ok(records)
@@ -182,12 +216,12 @@ impl<'c> RecordReader<'c> {
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
         let mut in_range = Vec::from_iter(0..view.len() as u32);
         in_range.retain(|row| self.is_in_range(view.time(*row as usize)));
-        let matches = self.predicate.select(&view, &in_range);
+        let matches = self.query.filter().select(&view, &in_range);
         let records = preview.lines.into_iter().enumerate().map(|(row, lines)| {
             let is_match = matches.binary_search(&(row as u32)).is_ok();
             make(lines, is_match, &|| view.record(row))
         });
-        records.collect()
+        Ok(records.collect())
     }
 
     fn record(
@@ -214,6 +248,18 @@ impl<'c> RecordReader<'c> {
         self.range.start.is_none_or(|start| nanos >= start.as_nanosecond())
             && self.range.end.is_none_or(|end| nanos < end.as_nanosecond())
     }
+}
+
+fn pass_on(
+    records: Vec<PipedRecord>,
+    take: &mut TakeRecord<'_>,
+) -> anyhow::Result<ControlFlow<()>> {
+    for record in records {
+        if take(Some(record))?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+    }
+    take(None)
 }
 
 /// Takes the indented lines off with which a body begins that was cut within a record.

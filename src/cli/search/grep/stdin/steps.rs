@@ -22,12 +22,18 @@ pub(super) struct ReadRecord {
     pub(super) record: Record,
 }
 
+impl ReadRecord {
+    pub(super) fn new(lines: String, is_match: bool, record: &dyn Fn() -> Record) -> ReadRecord {
+        ReadRecord { lines, is_match, record: record() }
+    }
+}
+
 /// What the steps have made of a record.
 pub(super) struct Outcome {
     pub(super) lines: String,
     pub(super) record: Record,
-    /// Its rows. A record without a row does not match.
-    pub(super) rows: Vec<DerivedRow>,
+    /// Its rows, each with its rank among all rows. A record without a row does not match.
+    pub(super) rows: Vec<(usize, DerivedRow)>,
 }
 
 /// The steps of a query.
@@ -62,9 +68,9 @@ impl Steps {
         } else {
             self.0.run(&records, Predicate::Among(Arc::new(matches.into_iter().collect())))?
         };
-        let mut rows: HashMap<RecordId, Vec<DerivedRow>> = HashMap::new();
-        for row in made.rows {
-            rows.entry(row.record_id).or_default().push(row);
+        let mut rows: HashMap<RecordId, Vec<_>> = HashMap::new();
+        for (rank, row) in made.rows.into_iter().enumerate() {
+            rows.entry(row.record_id).or_default().push((rank, row));
         }
         let outcomes = texts.into_iter().zip(records).map(|(lines, record)| {
             let rows = rows.remove(&record.common().record_id).unwrap_or_default();
