@@ -1,6 +1,7 @@
 //! What a file holds, from its first bytes.
 
 use std::io::{BufRead, Cursor, Read};
+use std::ops::Range;
 
 use needle_ingest::TextDecoder;
 
@@ -11,6 +12,7 @@ use super::{Format, SendCommand, Target, protobuf};
 const HEAD_BYTES: usize = 64 << 10;
 /// Within so many the first key of an OTLP request stands.
 const OTLP_KEY_BYTES: usize = 4096;
+const TAR_MAGIC_BYTES: Range<usize> = 257..265;
 
 /// What was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +24,23 @@ pub(super) enum DetectedFormat {
     OtlpProtobuf,
     /// Of Zipkin or Jaeger.
     Traces(Target),
+}
+
+/// The kinds of files that hold other files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ArchiveFormat {
+    Tar,
+    Zip,
+}
+
+impl ArchiveFormat {
+    /// The signatures are those of POSIX's and GNU's tar, and of APPNOTE.TXT, 4.3.7.
+    pub(super) fn of_head(head: &[u8]) -> Option<ArchiveFormat> {
+        if matches!(head.get(TAR_MAGIC_BYTES), Some(b"ustar\x0000" | b"ustar  \0")) {
+            return Some(ArchiveFormat::Tar);
+        }
+        head.starts_with(b"PK\x03\x04").then_some(ArchiveFormat::Zip)
+    }
 }
 
 /// The beginning of an input.
@@ -41,12 +60,26 @@ pub(super) fn format(
     input: &Input,
     reader: &mut Reader,
 ) -> anyhow::Result<(DetectedFormat, Head)> {
-    let name = input.name();
-    let head = Head::read(reader, command).map_err(|error| Unreadable::new(&name, error))?;
+    let head = peek(command, input, reader)?;
+    let format = head.format(command.format, input.is_in_folder);
+    Ok((format.map_err(|reason| Unreadable::new(&input.name(), reason))?, head))
+}
+
+/// The format of an input that is an archive. `--format` applies to its members.
+pub(super) fn archive_format(
+    command: &SendCommand,
+    input: &Input,
+    reader: &mut Reader,
+) -> anyhow::Result<Option<ArchiveFormat>> {
+    Ok(ArchiveFormat::of_head(&peek(command, input, reader)?.bytes))
+}
+
+fn peek(command: &SendCommand, input: &Input, reader: &mut Reader) -> anyhow::Result<Head> {
+    let head =
+        Head::read(reader, command).map_err(|error| Unreadable::new(&input.name(), error))?;
     let rest = std::mem::replace(reader, Box::new(std::io::empty()));
     *reader = Box::new(Cursor::new(head.bytes.clone()).chain(rest));
-    let format = head.format(command.format, input.is_in_folder);
-    Ok((format.map_err(|reason| Unreadable::new(&name, reason))?, head))
+    Ok(head)
 }
 
 impl Head {
@@ -69,7 +102,7 @@ impl Head {
                 true => decoder.whole(&head.bytes).into_owned().into_bytes(),
                 false => head.bytes.clone(),
             };
-            if command.format != Format::Auto && !head.bytes.is_empty() {
+            if command.format != Format::Auto && head.bytes.len() >= TAR_MAGIC_BYTES.end {
                 break;
             }
         }
@@ -184,12 +217,10 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
 
 /// What is neither text nor OTLP, and what to do with it.
 fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
-    const KINDS: [(&[u8], &str, &str); 9] = [
-        (b"\xfd7zXZ\0", "compressed with xz", "xz -dc FILE | needle send -"),
+    const KINDS: [(&[u8], &str, &str); 7] = [
         (b"BZh", "compressed with bzip2", "bzip2 -dc FILE | needle send -"),
         (b"\x04\x22\x4d\x18", "compressed with lz4", "lz4 -dc FILE | needle send -"),
         (b"\xff\x06\0\0sNaPpY", "compressed with snappy", "decompress it first"),
-        (b"PK\x03\x04", "a zip archive", "unzip -p FILE | needle send -"),
         // systemd, "Journal File Format".
         (b"LPKSHHRH", "a journal of systemd", "journalctl --file FILE -o json | needle send -"),
         (b"PAR1", "Parquet", "name the log or the OTLP that it was made of"),
@@ -200,10 +231,10 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
         .into_iter()
         .find(|(magic, ..)| head.starts_with(magic))
         .map(|(_, name, way)| (name, way));
-    let is_tar = head.get(257..262) == Some(b"ustar");
-    let known =
-        known.or_else(|| is_tar.then_some(("a tar archive", "unpack it and name the folder")));
-    known.or_else(|| {
+    // Only a follower meets an archive here.
+    let archive = ArchiveFormat::of_head(head)
+        .map(|_| ("an archive", "start again with --file, or send it without --follow"));
+    known.or(archive).or_else(|| {
         // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
         // as in wtmp and lastlog, have a run behind each field.
         let runs = head.windows(2).filter(|pair| pair[0] != 0 && pair[1] == 0).count();
@@ -245,7 +276,7 @@ mod tests {
         }
         for (head, named) in [
             (&b"\x7fELF\x02\x01\x01\0\0\0"[..], "a program"),
-            (b"\xfd7zXZ\0\0", "xz -dc"),
+            (b"BZh91AY&SY", "bzip2 -dc"),
             (b"\x01\x02\x03\x04", "binary"),
             (br#"{"batches":[{"resource":{},"scopeSpans":[]}]}"#, "Tempo"),
             (br#"[{"traceId":"1","id":"2","binaryAnnotations":[]}]"#, "Zipkin v1"),

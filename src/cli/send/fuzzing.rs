@@ -11,7 +11,7 @@ use needle_storage::RawRequest;
 
 use super::input::{Input, service_of_file};
 use super::pod::Pod;
-use super::{BATCH_BYTES, Batch, SendCommand, Sink, protobuf, read};
+use super::{BATCH_BYTES, Batch, SendCommand, Sink, protobuf, read_from};
 
 /// A few compressed bytes can hold a file that takes minutes to read.
 const FILE_BYTES_MAX: usize = 2 * BATCH_BYTES;
@@ -31,11 +31,11 @@ pub fn requests_of_file(path: &Path) -> anyhow::Result<Vec<RawRequest>> {
         Input { path: Some(path.to_owned()), metadata: Some(path.metadata()?), ..Input::default() };
     let progress = ProgressBar::hidden();
     let mut content = Vec::new();
-    // `read` reports the error of a damaged file.
+    // `read_from` reports the error of a damaged file.
     let _ = input.open(&progress)?.take(FILE_BYTES_MAX as u64).read_to_end(&mut content);
     anyhow::ensure!(content.len() < FILE_BYTES_MAX, "the file is too long for fuzzing");
     let mut requests = Requests(Vec::new());
-    read(&COMMAND, &input, &progress, &mut requests)?;
+    read_from(&COMMAND, &input, input.open(&progress)?, &mut requests)?;
     Ok(requests.0)
 }
 

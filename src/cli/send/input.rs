@@ -1,10 +1,12 @@
 //! Files, folders and stdin, decompressed.
 
 use std::collections::HashSet;
+use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -26,6 +28,14 @@ pub(super) struct Input {
     /// Whether it was found in a folder and not named by itself.
     pub(super) is_in_folder: bool,
     pub(super) metadata: Option<Metadata>,
+    /// Present if it lies in an archive. Its paths then lead through that of the archive.
+    pub(super) member: Option<ArchiveMember>,
+}
+
+/// What an archive says about one of its files.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ArchiveMember {
+    modified: Option<jiff::Timestamp>,
 }
 
 /// What the arguments name.
@@ -59,6 +69,8 @@ pub(crate) type Reader = Box<dyn BufRead + Send>;
 const BUFFER_BYTES: usize = 128 << 10;
 pub(super) const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 pub(super) const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
+/// The first four of its six bytes ("The .xz File Format", 2.1.1.1).
+pub(super) const XZ_MAGIC: &[u8] = b"\xfd7zX";
 
 /// All inputs that the arguments name; folders with all that is below them, in order of name. A
 /// file with several names is listed once.
@@ -190,12 +202,31 @@ impl Input {
             pod,
             is_in_folder: false,
             metadata,
+            member: None,
         }
+    }
+
+    /// A file in this archive, which is named as in a folder. None if it is hidden.
+    pub(super) fn member(&self, name: &[u8], modified: Option<jiff::Timestamp>) -> Option<Input> {
+        let parts = Path::new(OsStr::from_bytes(name)).components();
+        let name = PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
+        if name.iter().any(|part| part.as_bytes().starts_with(b".")) {
+            return None;
+        }
+
+        // The name of an archive tells of a ticket or a machine, and seldom of a service.
+        let own_path = self.path.clone().unwrap_or_else(|| self.name().into());
+        let inherited = self.service.clone().filter(|_| self.service != service_of_file(&own_path));
+        let service = name.ancestors().skip(1).find_map(service_of_folder).or(inherited);
+        let service = service.or_else(|| service_of_file(&name));
+        let resolved = self.resolved.as_ref().map(|archive| archive.join(&name));
+        let file = Input::of_file(&own_path.join(&name), resolved, service, None);
+        Some(Input { is_in_folder: true, member: Some(ArchiveMember { modified }), ..file })
     }
 
     /// Whether it is a file and no pipe.
     pub(super) fn is_file(&self) -> bool {
-        self.metadata.as_ref().is_some_and(Metadata::is_file)
+        self.member.is_some() || self.metadata.as_ref().is_some_and(Metadata::is_file)
     }
 
     /// As people call it.
@@ -205,8 +236,9 @@ impl Input {
 
     /// When the file was written, if that is more than a day ago: its lines are no later.
     pub(super) fn written(&self) -> Option<String> {
-        let modified = self.metadata.as_ref().filter(|file| file.is_file())?.modified().ok()?;
-        long_ago(modified.try_into().ok()?, jiff::Timestamp::now())
+        let file = self.metadata.as_ref().filter(|file| file.is_file());
+        let on_disk = || file?.modified().ok()?.try_into().ok();
+        long_ago(self.member.map_or_else(on_disk, |it| it.modified)?, jiff::Timestamp::now())
     }
 
     /// Opens it; what is read moves `progress`.
@@ -245,7 +277,7 @@ pub(super) fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     while magic.len() < 4 && !is_line(&magic) && raw.by_ref().take(1).read_to_end(&mut magic)? > 0 {
     }
     let is = |prefix: &[u8]| magic.starts_with(prefix);
-    let (gzip, zstd) = (is(GZIP_MAGIC), is(ZSTD_MAGIC));
+    let (gzip, zstd, xz) = (is(GZIP_MAGIC), is(ZSTD_MAGIC), is(XZ_MAGIC));
     // The length of a message, as the Collector's file exporter writes it: no text begins with a
     // zero.
     if magic.first() == Some(&0) && magic.len() == 4 {
@@ -267,6 +299,10 @@ pub(super) fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     }
     if zstd {
         return Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, zstd::Decoder::new(whole)?)));
+    }
+    if xz {
+        let streams = lzma_rust2::XzReader::new(BufReader::new(whole), true);
+        return Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, streams)));
     }
     Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, whole)))
 }

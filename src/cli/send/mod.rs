@@ -4,6 +4,7 @@
 //! again until the server has taken it, with the same `Idempotency-Key`, so that nothing is stored
 //! twice.
 
+mod archives;
 mod bodies;
 mod candidates;
 mod delivery;
@@ -63,7 +64,8 @@ a service. A line may have a prefix from Docker, Kubernetes or syslog. The lines
 belong to the record before them.
 
 Reads OTLP as JSON or protobuf, also from the file exporter of the Collector. Files may be
-compressed with gzip or zstd. --dry-run shows the detected format.
+compressed with gzip, zstd or xz. A tar or zip archive is read like a folder. --dry-run shows the
+detected format.
 
 A record without a service gets the first of these:
   - the value of --service
@@ -323,7 +325,7 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     let mut uploader = Uploader::new(&client, &progress, command);
     let sent = send_all(command, &inputs, &mut uploader, &progress);
     progress.finish_and_clear();
-    let failed = sent.map_err(|error| error.context(uploader.so_far()))?;
+    let files = sent.map_err(|error| error.context(uploader.so_far()))?;
 
     let tally = &uploader.tally;
     if !command.quiet {
@@ -336,7 +338,7 @@ pub(crate) fn run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
         output.line(&format!(
             "accepted {}{parts} from {} in {took}, rejected {}",
             plural(tally.accepted, "record"),
-            plural((inputs.len() - failed) as u64, "file"),
+            plural(files, "file"),
             commas(tally.rejected),
         ))?;
         output.flush()?;
@@ -358,10 +360,13 @@ fn dry_run(command: &SendCommand) -> anyhow::Result<ExitStatus> {
     let input::Listing { inputs, unreadable, .. } = input::find(&command.files)?;
     unreadable.iter().for_each(|error| note_lost(&error.to_string()));
     for input in inputs {
-        preview.begin(&input);
-        if let Err(error) = read(command, &input, &ProgressBar::hidden(), &mut preview) {
-            note_lost(&format!("{error:#}"));
-        }
+        archives::for_each_file(command, &input, &ProgressBar::hidden(), &mut |file, opened| {
+            preview.begin(file);
+            if let Err(error) = opened.and_then(|it| read_from(command, file, it, &mut preview)) {
+                note_lost(&format!("{error:#}"));
+            }
+            Ok(())
+        })?;
     }
     let mut output = Output::stdout(Color::Never);
     preview.print(&mut output)?;
@@ -373,45 +378,38 @@ fn parse_zone(text: &str) -> Result<String, String> {
     time::zone_name(text).map_err(|error| error.to_string())
 }
 
-/// Sends the inputs, and returns how many of them cannot be read.
+/// Sends the inputs, and returns how many files it has read.
 fn send_all(
     command: &SendCommand,
     inputs: &[Input],
     uploader: &mut Uploader<'_>,
     progress: &ProgressBar,
-) -> anyhow::Result<usize> {
-    let mut failed = 0;
-    for input in inputs {
-        progress.set_message(shown(&input.name()));
-        uploader.begin(input)?;
+) -> anyhow::Result<u64> {
+    let mut files = 0;
+    let mut send = |file: &Input, opened: anyhow::Result<Reader>| {
+        progress.set_message(shown(&file.name()));
+        uploader.begin(file)?;
 
         // A file that cannot be read does not stop the import. A server that cannot be reached
         // does.
-        match read(command, input, progress, uploader) {
-            Ok(()) => {}
+        match opened.and_then(|reader| read_from(command, file, reader, uploader)) {
+            Ok(()) => files += 1,
             Err(error) if error.is::<input::Unreadable>() => {
                 missing_input::note_loss();
                 uploader.say(format!("{error:#}"));
-                failed += 1;
             }
             Err(error) => return uploader.finish().and(Err(error)),
         }
+        Ok(())
+    };
+    for input in inputs {
+        archives::for_each_file(command, input, progress, &mut send)?;
     }
     uploader.finish()?;
-    Ok(failed)
+    Ok(files)
 }
 
-/// Reads a file into batches.
-fn read(
-    command: &SendCommand,
-    input: &Input,
-    progress: &ProgressBar,
-    sink: &mut dyn Sink,
-) -> anyhow::Result<()> {
-    read_from(command, input, input.open(progress)?, sink)
-}
-
-/// The same for an input that is open.
+/// Reads an open file into batches.
 fn read_from(
     command: &SendCommand,
     input: &Input,

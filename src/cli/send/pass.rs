@@ -9,7 +9,7 @@ use super::candidates::{Candidates, Skipping};
 use super::input::{Input, Unreadable};
 use super::tally::Tally;
 use super::upload::Uploader;
-use super::{SendCommand, read};
+use super::{SendCommand, archives, read_from};
 use crate::cli::client::Client;
 use crate::cli::output::shown;
 use crate::missing_input;
@@ -36,21 +36,28 @@ pub(super) fn send(
     let mut sent = Sent::default();
     let mut room_bytes = skipping.map_or(u64::MAX, |it| it.bytes_max);
     for input in inputs {
-        progress.set_message(shown(&input.name()));
-        uploader.begin(&input)?;
-        let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes);
-        let outcome = read(command, &input, progress, &mut sink);
-        sent.has_skipped |= sink.has_skipped;
-        match outcome {
-            Err(error) if error.is::<Unreadable>() => {
-                // The advice for a format must not lead to the configured server.
-                let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
-                missing_input::note_loss();
-                note_once(progress, &text);
-                sent.unreadable += 1;
+        let mut has_readable_file = false;
+        let mut has_unreadable_file = false;
+        archives::for_each_file(command, &input, progress, &mut |file, opened| {
+            progress.set_message(shown(&file.name()));
+            uploader.begin(file)?;
+            let mut sink = Candidates::new(&mut uploader, skipping, &mut room_bytes);
+            let outcome = opened.and_then(|reader| read_from(command, file, reader, &mut sink));
+            sent.has_skipped |= sink.has_skipped;
+            match outcome {
+                Ok(()) => has_readable_file = true,
+                Err(error) if error.is::<Unreadable>() => {
+                    // The advice for a format must not lead to the configured server.
+                    let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
+                    missing_input::note_loss();
+                    note_once(progress, &text);
+                    has_unreadable_file = true;
+                }
+                Err(error) => return Err(error),
             }
-            outcome => outcome?,
-        }
+            Ok(())
+        })?;
+        sent.unreadable += usize::from(has_unreadable_file && !has_readable_file);
     }
 
     let tally = &uploader.tally;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::fs::{Mode, OFlags};
 
-use super::super::input::{self, GZIP_MAGIC, Reader, ZSTD_MAGIC};
+use super::super::input::{self, GZIP_MAGIC, Reader, XZ_MAGIC, ZSTD_MAGIC};
 use super::position::{Position, SAMPLE_BYTES, Stamp, extend_checksum};
 
 /// So many bytes are read again whenever a file grows.
@@ -56,7 +56,8 @@ impl Content {
         };
         let magic = content.read_at(0, ZSTD_MAGIC.len())?;
         let agrees = |known: &&[u8]| begin_alike(known, &magic);
-        content.is_compressed = !magic.is_empty() && [GZIP_MAGIC, ZSTD_MAGIC].iter().any(agrees);
+        content.is_compressed =
+            !magic.is_empty() && [GZIP_MAGIC, ZSTD_MAGIC, XZ_MAGIC].iter().any(agrees);
         Ok(content)
     }
 

@@ -208,7 +208,8 @@ impl World {
     fn imported_records(&self) -> Vec<String> {
         let mut sink = Collected::default();
         for input in input::find(&self.command.files).unwrap().inputs {
-            super::super::read(self.command, &input, &ProgressBar::hidden(), &mut sink).unwrap();
+            let reader = input.open(&ProgressBar::hidden()).unwrap();
+            super::super::read_from(self.command, &input, reader, &mut sink).unwrap();
         }
         records(sink)
     }
