@@ -146,10 +146,15 @@ fn choose_source(command: &Command, matches: &ArgMatches) -> anyhow::Result<()> 
     if files::allows_partial(typed) {
         missing_input::allow();
     }
+    let file_flags = [
+        arguments.encoding.map(|_| "--encoding"),
+        arguments.id_keys.first().map(|_| "--id-key"),
+        arguments.config.as_ref().map(|_| "--config"),
+    ];
     if !arguments.files.is_empty() {
-        files::replace_server(arguments.clone(), purpose, TypedFlags::of(typed)?);
-    } else if arguments.encoding.is_some() {
-        anyhow::bail!("--encoding applies only to --file and --stdin: leave it out");
+        files::replace_server(arguments.clone(), purpose, TypedFlags::of(typed)?)?;
+    } else if let Some(flag) = file_flags.into_iter().flatten().next() {
+        anyhow::bail!("{flag} applies only to --file and --stdin: leave it out");
     }
     files::note_files_among_words(typed);
     Ok(())

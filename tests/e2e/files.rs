@@ -1,5 +1,8 @@
 //! Tests `--file`: a command answers as a server to which the files were sent, and leaves nothing.
 
+mod archives;
+mod settings;
+
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;

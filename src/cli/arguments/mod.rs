@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
@@ -78,6 +79,12 @@ pub(crate) struct FileArguments {
     /// The character set of their text, such as gbk [default: detected].
     #[arg(long, value_name = "LABEL")]
     pub(crate) encoding: Option<Charset>,
+    /// A key that holds a request id in their lines, beside the usual keys; repeat it for several.
+    #[arg(long = "id-key", value_name = "KEY", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) id_keys: Vec<String>,
+    /// A settings file whose line formats and id keys apply to them [default: NEEDLE_CONFIG].
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
 }
 
 /// What a file holds.

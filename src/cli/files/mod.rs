@@ -5,6 +5,7 @@
 //! command has no code of its own for files, and it cannot reach the configured server.
 
 mod journey;
+mod reading_settings;
 mod retention;
 mod server;
 mod typed;
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit, ZonedDateTime};
-use needle_ingest::BodyFilter;
+use needle_ingest::{BodyFilter, IngestSettings};
 use needle_query::Query;
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Field, Predicate};
@@ -40,6 +41,8 @@ pub(crate) struct Files {
     arguments: FileArguments,
     purpose: Purpose,
     flags: TypedFlags,
+    /// How the lines are read.
+    pub(crate) ingest: IngestSettings,
     wanted: OnceLock<Wanted>,
     kept: OnceLock<KeptRecords>,
     /// The first client loads them. An error is kept too, because a pipe can be read only once.
@@ -64,11 +67,17 @@ struct Loaded {
 }
 
 /// Makes all clients of this process read the files.
-pub(super) fn replace_server(arguments: FileArguments, purpose: Purpose, flags: TypedFlags) {
+pub(super) fn replace_server(
+    arguments: FileArguments,
+    purpose: Purpose,
+    flags: TypedFlags,
+) -> anyhow::Result<()> {
     crate::allocator::restart_with_server_options();
+    let ingest = reading_settings::load(&arguments)?;
     let (wanted, kept, loaded, end) = Default::default();
-    NAMED.get_or_init(|| Files { arguments, purpose, flags, wanted, kept, loaded, end });
+    NAMED.get_or_init(|| Files { arguments, purpose, flags, ingest, wanted, kept, loaded, end });
     client::replace_server(|timeout| named().expect("the files are named").client(timeout));
+    Ok(())
 }
 
 /// The files, if the command reads any.
@@ -201,7 +210,7 @@ impl Files {
 
     /// Starts the server with only the first lines of a pipe that the command has read itself.
     pub(crate) fn load_sample(&self, lines: &[u8], is_whole: bool) -> anyhow::Result<Client> {
-        let server = TemporaryServer::start(self.purpose)?;
+        let server = TemporaryServer::start(self.purpose, &self.ingest)?;
         let client = server.client(None);
         client.post("/api/v1/logs", &[], &[("content-type", "text/plain".to_owned())], lines)?;
 
@@ -310,14 +319,14 @@ impl Files {
         match self.wanted.get() {
             Some(Wanted::Matches(predicate)) => filter = BodyFilter::of(predicate),
             Some(Wanted::Journey(wanted)) => {
-                if let Some(loaded) = journey::load(import, wanted)? {
+                if let Some(loaded) = journey::load(import, wanted, &self.ingest)? {
                     return Ok(loaded);
                 }
             }
             None => {}
         }
 
-        let server = TemporaryServer::start(self.purpose)?;
+        let server = TemporaryServer::start(self.purpose, &self.ingest)?;
         if let Some(kept) = self.kept.get() {
             server.retention().keep_only(kept.clone());
         }

@@ -75,8 +75,11 @@ pub(super) fn as_flags(arguments: &FileArguments, flags: &TypedFlags) -> String 
         ("--file-format", format.map(|value| value.get_name().to_owned())),
         ("--encoding", arguments.encoding.map(|charset| charset.name().to_owned())),
         ("--timezone", flags.zone.clone()),
+        ("--config", arguments.config.as_ref().map(|file| file.display().to_string())),
     ];
-    let given = files.chain(options).filter_map(|(flag, value)| Some((flag, value?)));
+    let id_keys = arguments.id_keys.iter().map(|key| ("--id-key", Some(key.clone())));
+    let given =
+        files.chain(options).chain(id_keys).filter_map(|(flag, value)| Some((flag, value?)));
     let written = Vec::from_iter(given.map(|(flag, value)| format!(" {flag} {}", quoted(&value))));
     written.concat()
 }

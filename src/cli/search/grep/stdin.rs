@@ -11,6 +11,7 @@ mod steps;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use needle_ingest::Previewer;
 use needle_query::Query;
 use needle_storage::model::CanonicalId;
 
@@ -47,7 +48,8 @@ pub(super) fn run(
     notes::before_reading_stdin(command);
     let search = typed_search(command, query)?;
     let mut printer = command.printer(command.output.stdout()?, query);
-    let reader = RecordReader::new(command, query, search.range, printer.prints_lines());
+    let previewer = Previewer::new(files.ingest.clone());
+    let reader = RecordReader::new(command, query, search.range, previewer, printer.prints_lines());
     let mut matches = Matches {
         command,
         found: 0,

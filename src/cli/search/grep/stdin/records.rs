@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use jiff::Timestamp;
-use needle_ingest::{BodyFilter, IngestSettings, Previewer};
+use needle_ingest::{BodyFilter, Previewer};
 use needle_query::Query;
 use needle_storage::model::{Record, RecordsView, Tenant, UnixNanos, Value};
 use needle_storage::{BodyFormat, RawRequest};
@@ -71,6 +71,7 @@ impl<'c> RecordReader<'c> {
         command: &'c GrepCommand,
         query: &'c Query,
         range: TimeRange,
+        previewer: Previewer,
         prints_lines: bool,
     ) -> RecordReader<'c> {
         command.output.notes(query.notes());
@@ -79,7 +80,7 @@ impl<'c> RecordReader<'c> {
             query,
             steps: Steps::of(query, range),
             range,
-            previewer: Previewer::new(IngestSettings::default()),
+            previewer,
             prints_lines,
         }
     }
