@@ -134,13 +134,23 @@ fn arrivals(seed: u64) -> Vec<(UnixNanos, Record)> {
 
 #[test]
 fn why_reuses_the_requests_of_a_moving_range_and_has_the_same_answer() {
+    assert_why_reuses_requests(3);
+}
+
+#[test]
+#[ignore = "needs soak"]
+fn why_reuses_the_requests_of_a_range_that_moves_for_longer() {
+    assert_why_reuses_requests(6);
+}
+
+fn assert_why_reuses_requests(rounds: u8) {
     let stores = [32 << 20, 0].map(|block_cache_bytes_max| {
         let settings = StoreSettings { block_cache_bytes_max, ..StoreSettings::default() };
         TestStore::with(settings, Arc::<SetClock>::default())
     });
     let mut left = arrivals(1);
     let mut causes = 0;
-    for round in 0..6_u8 {
+    for round in 0..rounds {
         let minute = 100.0 + f64::from(round);
         let arrived = left.partition_point(|(time, _)| *time < at_minute(minute));
         let records = Vec::from_iter(left.drain(..arrived).map(|(_, record)| record));
@@ -167,5 +177,5 @@ fn why_reuses_the_requests_of_a_moving_range_and_has_the_same_answer() {
             causes += found.causes.len();
         }
     }
-    assert!(causes >= 12, "{causes} causes");
+    assert!(causes >= 2 * usize::from(rounds), "{causes} causes");
 }
