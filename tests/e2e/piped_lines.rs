@@ -22,7 +22,7 @@ fn start(arguments: &[&str], input: impl Into<Stdio>) -> Child {
     grep.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-fn run(arguments: &[&str], input: &str) -> Output {
+fn run(arguments: &[&str], input: impl AsRef<[u8]>) -> Output {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, input).unwrap();
     finish(&mut start(arguments, file.reopen().unwrap()), "the end of grep")
@@ -88,6 +88,30 @@ fn the_newest_matches_have_their_context() {
     let lines = "hit 1\na\nhit 2\nb\nc\nd\ne\nf\nhit 3\ng\nh\ni\nj\n";
     let printed = "  hit 1\n  a\n> hit 2\n  b\n--\n  e\n  f\n> hit 3\n  g\n";
     assert_eq!(grep(&["-m2", "-B2", "-A1", "hit"], lines), printed);
+}
+
+#[test]
+fn the_flags_for_files_apply() {
+    let line = "2026-01-09 06:05:00 INFO hi\n";
+    let zone = ["-Z", "Europe/Berlin", "-s", "2026-01-09 06:00", "-u", "2026-01-09 06:10"];
+    assert_eq!(grep(&zone, line), line);
+    assert_eq!(grep(&["service:shop", "--file-service", "shop"], line), line);
+    assert_eq!(grep(&["-c", "--file-format", "raw"], LOG), "7\n");
+}
+
+#[test]
+fn binary_input_is_refused_unless_its_format_is_named() {
+    let packed = run(&["found"], b"BZh91AY&SY\x01\x02\nfound\n");
+    assert_eq!(packed.status.code(), Some(2), "{packed:?}");
+    assert!(stderr_of(&packed).contains("is compressed with bzip2"), "{packed:?}");
+    assert_eq!(grep(&["-c", "found", "--file-format", "text"], "BZh is found\n"), "1\n");
+}
+
+#[test]
+fn matches_without_an_id_list_nothing() {
+    let listed = run(&["-l", "audit"], LOG);
+    assert_eq!(listed.status.code(), Some(1), "{listed:?}");
+    assert!(stderr_of(&listed).contains("1 of 1 matches have no id"), "{listed:?}");
 }
 
 #[test]

@@ -107,6 +107,9 @@ pub(crate) enum FileFormat {
     Zipkin,
     /// Traces as Jaeger's page or API returns them.
     Jaeger,
+    /// The default of `--stdin`: any text is log lines, and other input is refused.
+    #[value(skip)]
+    AnyText,
 }
 
 /// How data is printed.

@@ -22,7 +22,7 @@ use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Field, Predicate};
 
 use super::arguments::{FileArguments, TimeArguments, TimeRange};
-use super::client::{self, Client};
+use super::client::{self, Client, Parameters};
 use super::send::{Import, Imported};
 use crate::exit::{ExitStatus, TimedOut};
 use crate::missing_input;
@@ -208,13 +208,25 @@ impl Files {
         }
     }
 
+    /// Lists the inputs, and says how they are read.
+    pub(crate) fn import(&self) -> anyhow::Result<Import> {
+        Import::new(&self.arguments, self.flags.zone.clone(), self.flags.is_quiet)
+    }
+
     /// Starts the server with only the first lines of a pipe that the command has read itself.
-    pub(crate) fn load_sample(&self, lines: &[u8], is_whole: bool) -> anyhow::Result<Client> {
+    pub(crate) fn load_sample(
+        &self,
+        import: Import,
+        bodies: &[(Parameters, Vec<u8>)],
+        is_whole: bool,
+    ) -> anyhow::Result<Client> {
         let server = TemporaryServer::start(self.purpose, &self.ingest)?;
         let client = server.client(None);
-        client.post("/api/v1/logs", &[], &[("content-type", "text/plain".to_owned())], lines)?;
+        for (parameters, lines) in bodies {
+            let headers = [("content-type", "text/plain".to_owned())];
+            client.post("/api/v1/logs", parameters, &headers, lines)?;
+        }
 
-        let import = Import::new(&self.arguments, None, true)?;
         let imported = Imported { has_skipped: !is_whole, ..Imported::default() };
         let period = Timestamp::now()..Timestamp::now();
         self.loaded.get_or_init(|| Ok(Loaded { server, import, imported, period }));
@@ -308,7 +320,7 @@ impl Files {
 
     fn load(&self) -> anyhow::Result<Loaded> {
         let begun = Timestamp::now();
-        let import = Import::new(&self.arguments, self.flags.zone.clone(), self.flags.is_quiet)?;
+        let import = self.import()?;
         let (server, imported) = self.fill_server(&import)?;
         Ok(Loaded { server, import, imported, period: begun..Timestamp::now() })
     }

@@ -20,7 +20,7 @@ pub(super) fn load(arguments: &FileArguments) -> anyhow::Result<IngestSettings> 
         let text = std::fs::read_to_string(&path)
             .with_context(|| format!("cannot read the settings file {name}"))?;
         let IngestSettings { line_formats, request_id_keys, .. } =
-            Settings::parse(&text, &name)?.ingest;
+            Settings::parse(&text, &name).map_err(|error| anyhow!("{error}"))?.ingest;
         settings = IngestSettings { line_formats, request_id_keys, ..settings };
         settings.check().map_err(|error| anyhow!("{name}: ingest.{error}"))?;
     }

@@ -14,7 +14,7 @@ use rawzip::{CompressionMethod, RECOMMENDED_BUFFER_SIZE, ZipArchive};
 use tempfile::SpooledTempFile;
 
 use super::SendCommand;
-use super::detect::{self, ArchiveFormat};
+use super::detect::{self, ArchiveFormat, TAR_BLOCK_BYTES};
 use super::input::{Input, Reader, Unreadable, decompressed};
 
 /// So many archives may lie within each other.
@@ -112,8 +112,9 @@ impl Unpacker<'_, '_> {
             let kind = entry.header().entry_type();
             let seconds = entry.header().mtime().ok().and_then(|it| i64::try_from(it).ok());
             let modified = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
+            let name = open_sparse(&mut entry)?.unwrap_or_else(|| entry.path_bytes().into_owned());
             if (kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse())
-                && let Some(member) = input.member(&entry.path_bytes(), modified)
+                && let Some(member) = input.member(&name, modified)
             {
                 self.read_member(&member, &mut entry, depth)?;
             }
@@ -193,6 +194,32 @@ impl Unpacker<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// If an entry is a sparse file of the pax format, returns its name and skips the map of its holes.
+/// The parts between them are the lines of a log. The map is a count, and two numbers for each part,
+/// in whole blocks (GNU tar's manual, "PAX Format, Version 1.0").
+fn open_sparse(entry: &mut tar::Entry<'_, Reader>) -> io::Result<Option<Vec<u8>>> {
+    let (mut name, mut has_map) = (None, false);
+    for extension in entry.pax_extensions()?.into_iter().flatten().flatten() {
+        match extension.key_bytes() {
+            b"GNU.sparse.name" => name = Some(extension.value_bytes().to_vec()),
+            b"GNU.sparse.major" => has_map = true,
+            _ => {}
+        }
+    }
+    if has_map {
+        let mut block = [0; TAR_BLOCK_BYTES];
+        entry.read_exact(&mut block)?;
+        let count = String::from_utf8_lossy(&block).lines().next().and_then(|it| it.parse().ok());
+        let count: usize = count.ok_or_else(|| io::Error::other("the map of a file is damaged"))?;
+        let mut lines = memchr::memchr_iter(b'\n', &block).count();
+        while lines <= count.saturating_mul(2) {
+            entry.read_exact(&mut block)?;
+            lines += memchr::memchr_iter(b'\n', &block).count();
+        }
+    }
+    Ok(name)
 }
 
 trait Seekable: Read + Seek {}

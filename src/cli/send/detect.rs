@@ -1,7 +1,6 @@
 //! What a file holds, from its first bytes.
 
 use std::io::{BufRead, Cursor, Read};
-use std::ops::Range;
 
 use needle_ingest::TextDecoder;
 
@@ -12,7 +11,8 @@ use super::{Format, SendCommand, Target, protobuf};
 const HEAD_BYTES: usize = 64 << 10;
 /// Within so many the first key of an OTLP request stands.
 const OTLP_KEY_BYTES: usize = 4096;
-const TAR_MAGIC_BYTES: Range<usize> = 257..265;
+/// A header of a tar archive is one block.
+pub(super) const TAR_BLOCK_BYTES: usize = 512;
 
 /// What was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,12 +34,17 @@ pub(super) enum ArchiveFormat {
 }
 
 impl ArchiveFormat {
-    /// The signatures are those of POSIX's and GNU's tar, and of APPNOTE.TXT, 4.3.7.
+    /// Old tar archives have no signature, but each header has a checksum. A zip archive begins
+    /// with its first file, or else with its end (APPNOTE.TXT, 4.3.7 and 4.3.16).
     pub(super) fn of_head(head: &[u8]) -> Option<ArchiveFormat> {
-        if matches!(head.get(TAR_MAGIC_BYTES), Some(b"ustar\x0000" | b"ustar  \0")) {
-            return Some(ArchiveFormat::Tar);
-        }
-        head.starts_with(b"PK\x03\x04").then_some(ArchiveFormat::Zip)
+        let is_tar = head.get(..TAR_BLOCK_BYTES).is_some_and(|bytes| {
+            let header = tar::Header::from_byte_slice(bytes);
+            let mut summed = header.clone();
+            summed.set_cksum();
+            bytes.contains(&0) && header.cksum().is_ok_and(|sum| summed.cksum().ok() == Some(sum))
+        });
+        let is_zip = head.starts_with(b"PK\x03\x04") || head.starts_with(b"PK\x05\x06");
+        is_tar.then_some(ArchiveFormat::Tar).or(is_zip.then_some(ArchiveFormat::Zip))
     }
 }
 
@@ -102,7 +107,7 @@ impl Head {
                 true => decoder.whole(&head.bytes).into_owned().into_bytes(),
                 false => head.bytes.clone(),
             };
-            if command.format != Format::Auto && head.bytes.len() >= TAR_MAGIC_BYTES.end {
+            if command.format != Format::Auto && head.bytes.len() >= TAR_BLOCK_BYTES {
                 break;
             }
         }
@@ -130,11 +135,15 @@ impl Head {
             }
             Format::Auto => of_head(&self.text, self.is_whole),
             Format::OtlpProto => Ok(DetectedFormat::OtlpProtobuf),
-            _ if is_in_folder && refused(&self.text).is_some() => of_head(&self.text, false),
+            _ if (is_in_folder || stated == Format::AnyText) && refused(&self.text).is_some() => {
+                of_head(&self.text, false)
+            }
             Format::OtlpJson => Ok(DetectedFormat::OtlpJson),
             Format::Zipkin => Ok(DetectedFormat::Traces(Target::Zipkin)),
             Format::Jaeger => Ok(DetectedFormat::Traces(Target::Jaeger)),
-            Format::Json | Format::Text | Format::Raw => Ok(DetectedFormat::Lines),
+            Format::Json | Format::Text | Format::Raw | Format::AnyText => {
+                Ok(DetectedFormat::Lines)
+            }
         }
     }
 }
@@ -233,7 +242,7 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
         .map(|(_, name, way)| (name, way));
     // Only a follower meets an archive here.
     let archive = ArchiveFormat::of_head(head)
-        .map(|_| ("an archive", "start again with --file, or send it without --follow"));
+        .map(|_| ("an archive", "needle reads one only at its start, and not with --follow"));
     known.or(archive).or_else(|| {
         // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
         // as in wtmp and lastlog, have a run behind each field.

@@ -16,7 +16,8 @@ use needle_ingest::BodyFilter;
 use super::candidates::{Skipping, TooManyCandidates};
 use super::input::{self, Input};
 use super::pass::{Sent, send};
-use super::{BATCH_BYTES, SendCommand, follow, note_lost, patterns, progress};
+use super::piped_lines::{self, TakeLines};
+use super::{BATCH_BYTES, Pace, SendCommand, follow, note_lost, patterns, progress};
 use crate::cli::arguments::FileArguments;
 use crate::cli::client::Client;
 use crate::cli::output::shown;
@@ -99,6 +100,15 @@ impl Import {
         let skipping =
             |filter| Skipping { filter, first_bytes: UNSKIPPED_BYTES, bytes_max: u64::MAX };
         self.read_skipping(client, filter.map(skipping))
+    }
+
+    /// Passes on the lines of stdin in place of sending them.
+    pub(crate) fn for_each_piped_body(
+        &self,
+        pace: Pace,
+        take: &mut TakeLines<'_>,
+    ) -> anyhow::Result<()> {
+        piped_lines::for_each_body(&self.command, pace, take)
     }
 
     /// Whether the inputs can be read several times, and are too large to store at little cost.

@@ -263,11 +263,6 @@ pub(super) fn has_compressed_messages(head: &[u8]) -> bool {
     head.first() == Some(&0) && head.get(4..8) == Some(ZSTD_MAGIC)
 }
 
-/// Stdin, decompressed.
-pub(crate) fn stdin() -> anyhow::Result<Reader> {
-    decompressed(Box::new(io::stdin())).context("stdin cannot be read")
-}
-
 /// Decompresses by the first bytes, whatever the name says.
 pub(super) fn decompressed(raw: Box<dyn Read + Send>) -> io::Result<Reader> {
     let mut raw = raw;

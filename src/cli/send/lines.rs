@@ -69,7 +69,7 @@ pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
 
 /// Cuts the lines of `reader` between records and passes them on, until the input ends or `take`
 /// breaks. Lines that are too long and guesses of the character set are reported.
-pub(crate) fn for_each_body(
+pub(super) fn for_each_body(
     name: &str,
     reader: Reader,
     options: LineOptions,

@@ -18,6 +18,7 @@ mod order;
 mod otlp;
 mod pass;
 mod patterns;
+mod piped_lines;
 mod pod;
 mod preview;
 mod protobuf;
@@ -43,13 +44,14 @@ use super::output::{commas, plural, shown};
 use crate::exit::ExitStatus;
 use crate::missing_input;
 use crate::terminal::{Color, Output, note};
-pub(crate) use bodies::{LineBody, LineOptions};
+pub(crate) use bodies::LineBody;
 pub(crate) use import::{Import, Imported};
-pub(crate) use input::{Reader, stdin};
-pub(crate) use lines::{Pace, for_each_body};
+pub(crate) use lines::Pace;
+pub(crate) use piped_lines::LineSource;
 
+use bodies::LineOptions;
 use detect::DetectedFormat;
-use input::Input;
+use input::{Input, Reader};
 use preview::Preview;
 use upload::Uploader;
 

@@ -47,10 +47,8 @@ pub(super) fn send(
             match outcome {
                 Ok(()) => has_readable_file = true,
                 Err(error) if error.is::<Unreadable>() => {
-                    // The advice for a format must not lead to the configured server.
-                    let text = format!("{error:#}").replace("needle send -", "needle ... --file -");
                     missing_input::note_loss();
-                    note_once(progress, &text);
+                    note_once(progress, &advice_for_files(&error));
                     has_unreadable_file = true;
                 }
                 Err(error) => return Err(error),
@@ -64,6 +62,11 @@ pub(super) fn send(
     print_notices(command, tally, sent.has_skipped, progress);
     let has_records_without_time = tally.has_records_without_time();
     Ok(Sent { accepted: tally.accepted, has_records_without_time, ..sent })
+}
+
+/// Why a file cannot be read. The advice for a format must not lead to the configured server.
+pub(super) fn advice_for_files(error: &anyhow::Error) -> String {
+    format!("{error:#}").replace("needle send -", "needle ... --file -")
 }
 
 /// Prints what the reader and the server had to assume. The counts lack the skipped records.

@@ -81,6 +81,8 @@ fn an_archive_gives_the_records_of_its_folder() {
                 "{name}"
             );
         }
+        let found = machine.piped(&["grep", "--stdin", "service:api"], archive.clone());
+        assert_eq!(stdout_of(&found), "2026-07-01T06:02:00Z INFO ordered\n", "{name}");
         let piped = machine.piped(&[&EXPORT[..], &["--file", "-"]].concat(), archive);
         assert_eq!(stdout_of(&piped), expected, "{name}");
 
@@ -100,6 +102,25 @@ fn a_line_without_a_year_is_not_later_than_its_member() {
     let printed =
         machine.run(&["export", "-q", "-o", "csv", "--fields", "time", "--file", "old.tar"]);
     assert_eq!(stdout_of(&printed), "time\n2025-12-04T20:08:45.000000000Z\n");
+}
+
+#[test]
+fn a_sparse_file_of_the_pax_format_has_its_name_and_only_its_lines() {
+    let line = b"2026-07-01T06:02:00Z INFO after the hole\n";
+    let mut content = format!("1\n4096\n{}\n", line.len()).into_bytes();
+    content.resize(512, 0);
+    content.extend(line);
+    let mut archive = tar::Builder::new(Vec::new());
+    let extensions = [("GNU.sparse.major", &b"1"[..]), ("GNU.sparse.name", b"api.log")];
+    archive.append_pax_extensions(extensions).unwrap();
+    let mut header = tar::Header::new_ustar();
+    header.set_size(content.len() as u64);
+    archive.append_data(&mut header, "GNUSparseFile.0/api.log", &content[..]).unwrap();
+
+    let machine = Machine::new();
+    machine.write("bundle.tar", archive.into_inner().unwrap());
+    let printed = machine.run(&[&EXPORT[..], &["--file", "bundle.tar"]].concat());
+    assert_eq!(stdout_of(&printed), "service,message\napi,after the hole\n");
 }
 
 #[test]

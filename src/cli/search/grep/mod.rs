@@ -75,7 +75,7 @@ pub(crate) struct GrepCommand {
     /// With `| count() ...`: show groups over time as columns, other numbers as bars.
     #[arg(long)]
     chart: bool,
-    /// Like `--file -`, but print all matching lines unchanged, as they arrive.
+    /// Like `--file -`, but print all matches as their own lines, as they arrive.
     #[arg(long, conflicts_with = "files")]
     stdin: bool,
     /// Keep printing new matches, as needle tail does.
@@ -107,7 +107,10 @@ impl GrepCommand {
     /// Turns `--stdin` into the file that it stands for.
     pub(crate) fn name_stdin_as_file(&mut self) {
         if self.stdin {
-            (self.files.files, self.files.file_format) = (vec!["-".into()], FileFormat::Text);
+            self.files.files = vec!["-".into()];
+            if self.files.file_format == FileFormat::Auto {
+                self.files.file_format = FileFormat::AnyText;
+            }
         }
     }
 
@@ -432,9 +435,7 @@ fn print_ids(
     }
 
     let mut notes = std::mem::take(&mut pages.notes);
-    if without > 0 {
-        notes.push(format!("{without} of {matches} matches have no id"));
-    }
+    notes.extend(notes::on_missing_ids(without, matches));
     if pages.has_more() {
         let which = if newest_first { "newest" } else { "first" };
         notes.push(format!("showing the {which} {limit} ids: --limit 0 shows all"));

@@ -1,8 +1,6 @@
 //! Prints what stands below the result of a search: what was searched, which flags had no effect,
 //! and what the server suggests.
 
-use std::io::IsTerminal;
-
 use jiff::Timestamp;
 use needle_api::RemarkKind;
 use needle_query::Query;
@@ -134,9 +132,7 @@ pub(super) fn print_unread_input(command: &GrepCommand) {
     }
 }
 
-/// Says so if `--stdin` would wait for the keyboard.
-pub(super) fn before_reading_stdin(command: &GrepCommand) {
-    if std::io::stdin().is_terminal() {
-        command.output.note("reading lines from the terminal; Ctrl-D ends");
-    }
+/// The note of `-l` on matches that it cannot show.
+pub(super) fn on_missing_ids(without_id: usize, matches: usize) -> Option<String> {
+    (without_id > 0).then(|| format!("{without_id} of {matches} matches have no id"))
 }

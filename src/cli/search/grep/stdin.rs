@@ -17,10 +17,11 @@ use needle_storage::model::CanonicalId;
 
 use super::notes::{self, Printed};
 use super::{GrepCommand, typed_search};
+use crate::cli::arguments::FileFormat;
 use crate::cli::client::Search;
 use crate::cli::files::Files;
 use crate::cli::output::{LineKind, Printer};
-use crate::cli::send;
+use crate::cli::send::Import;
 use crate::exit::ExitStatus;
 use crate::terminal::visible;
 
@@ -31,7 +32,14 @@ use records::{InputSample, PipedRecord, RecordReader};
 pub(super) fn needs_server(command: &GrepCommand, query: &Query) -> bool {
     let makes_table = query.makes_table() || query.asks_for_patterns() || command.chart;
     let needs_journeys = command.request || command.ids && limit(command).is_some();
-    makes_table || query.asks_for_requests() || needs_journeys && !command.output.quiet
+    let has_lines = matches!(
+        command.files.file_format,
+        FileFormat::AnyText | FileFormat::Text | FileFormat::Json | FileFormat::Raw
+    );
+    makes_table
+        || !has_lines
+        || query.asks_for_requests()
+        || needs_journeys && !command.output.quiet
 }
 
 /// The number of matches to print, unless all are wanted.
@@ -45,7 +53,7 @@ pub(super) fn run(
     files: &Files,
     query: &Query,
 ) -> anyhow::Result<ExitStatus> {
-    notes::before_reading_stdin(command);
+    let import = files.import()?;
     let search = typed_search(command, query)?;
     let mut printer = command.printer(command.output.stdout()?, query);
     let previewer = Previewer::new(files.ingest.clone());
@@ -53,11 +61,12 @@ pub(super) fn run(
     let mut matches = Matches {
         command,
         found: 0,
+        without_id: 0,
         ids: BTreeSet::new(),
         newest: NewestMatches::default(),
         context: ContextPrinter::new(command.context()),
     };
-    let sample = reader.for_each(send::stdin()?, &mut |piped| match piped {
+    let sample = reader.for_each(&import, &mut |piped| match piped {
         Some(record) => matches.take(record, &mut printer),
         None => printer.flush().map(|()| ControlFlow::Continue(())),
     })?;
@@ -69,12 +78,14 @@ pub(super) fn run(
         printer.output.line(&matches.found.to_string())?;
     }
     printer.finish(&command.output)?;
+    notes::on_missing_ids(matches.without_id, matches.found).inspect(|it| command.output.note(it));
     if matches.found > 0 {
-        return Ok(ExitStatus::Found);
+        let has_output = matches.without_id < matches.found;
+        return Ok(if has_output { ExitStatus::Found } else { ExitStatus::Nothing });
     }
 
     // The result stands if there is no room for a server.
-    drop(print_hints(command, files, &search, &sample));
+    drop(print_hints(command, files, import, &search, &sample));
     Ok(ExitStatus::Nothing)
 }
 
@@ -82,13 +93,14 @@ pub(super) fn run(
 fn print_hints(
     command: &GrepCommand,
     files: &Files,
+    import: Import,
     search: &Search,
     sample: &InputSample,
 ) -> anyhow::Result<()> {
     if command.output.quiet || sample.bodies.is_empty() {
         return Ok(());
     }
-    let client = files.load_sample(&sample.bodies, sample.is_whole)?;
+    let client = files.load_sample(import, &sample.bodies, sample.is_whole)?;
     let notes = if sample.is_whole { client.count(search)?.notes.texts() } else { Vec::new() };
     command.output.notes(&notes);
     let printed = Printed { has_matches: false, notes: &notes, names_time: false };
@@ -100,6 +112,8 @@ fn print_hints(
 struct Matches<'c> {
     command: &'c GrepCommand,
     found: usize,
+    /// With `--ids`, the matches that have none.
+    without_id: usize,
     /// The ids that were printed.
     ids: BTreeSet<Option<CanonicalId>>,
     /// With `--limit`, what is printed at the end.
@@ -121,6 +135,7 @@ impl Matches<'_> {
         }
 
         if command.ids {
+            self.without_id += usize::from(record.is_match && record.id.is_none());
             let id = record.id.filter(|id| self.ids.insert(CanonicalId::of(id)));
             id.map(|id| printer.output.line(&visible(&id))).transpose()?;
         } else if let Some(limit) = limit(command) {

@@ -4,18 +4,17 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use anyhow::bail;
-use jiff::Timestamp;
 use needle_ingest::{BodyFilter, Previewer};
 use needle_query::Query;
-use needle_storage::model::{Record, RecordsView, Tenant, UnixNanos, Value};
-use needle_storage::{BodyFormat, RawRequest};
+use needle_storage::model::{Record, RecordsView, UnixNanos, Value};
 use serde_json::value::RawValue;
 
 use super::super::GrepCommand;
 use super::steps::{Outcome, ReadRecord, Steps};
 use crate::cli::arguments::TimeRange;
+use crate::cli::client::Parameters;
 use crate::cli::output::{logfmt_pairs, shown};
-use crate::cli::send::{LineBody, LineOptions, Pace, Reader, for_each_body};
+use crate::cli::send::{Import, LineBody, LineSource, Pace};
 
 /// Lines that arrive together are read together. A person who waits for them does not notice the
 /// delay.
@@ -47,8 +46,17 @@ pub(super) struct PipedRecord {
 
 /// The first lines of the input.
 pub(super) struct InputSample {
-    pub(super) bodies: Vec<u8>,
+    pub(super) bodies: Vec<(Parameters, Vec<u8>)>,
     pub(super) is_whole: bool,
+}
+
+impl InputSample {
+    fn add(&mut self, source: &LineSource, body: &LineBody) {
+        match self.bodies.last_mut().filter(|(parameters, _)| *parameters == source.parameters) {
+            Some((_, lines)) => lines.extend(&body.lines),
+            None => self.bodies.push((source.parameters.clone(), body.lines.clone())),
+        }
+    }
 }
 
 /// Reads records and applies the query.
@@ -88,21 +96,21 @@ impl<'c> RecordReader<'c> {
     /// Passes on the records of `input`, until it ends or `take` breaks.
     pub(super) fn for_each(
         &self,
-        input: Reader,
+        input: &Import,
         take: &mut TakeRecord<'_>,
     ) -> anyhow::Result<InputSample> {
-        let options = LineOptions { charset: self.command.files.encoding, ..Default::default() };
         let needs_others =
             self.has_context() || self.query.steps.iter().any(|step| step.needs_other_rows());
         let filter = BodyFilter::of(self.query.filter()).filter(|_| !needs_others);
         // The records for steps that wait for the end of the input.
         let mut waiting: Vec<ReadRecord> = Vec::new();
         let mut sample = InputSample { bodies: Vec::new(), is_whole: true };
-        let mut last_matched = false;
-        for_each_body("stdin", input, options, PACE, &mut |mut body| {
-            sample.is_whole &= sample.bodies.len() < SAMPLE_BYTES;
+        let (mut sample_bytes, mut last_matched) = (0, false);
+        input.for_each_piped_body(PACE, &mut |source, mut body| {
+            sample.is_whole &= sample_bytes < SAMPLE_BYTES;
             if sample.is_whole {
-                sample.bodies.extend(&body.lines);
+                sample_bytes += body.lines.len();
+                sample.add(source, &body);
             }
 
             // The end of a record that was printed when the pipe fell silent.
@@ -124,12 +132,12 @@ impl<'c> RecordReader<'c> {
                 return take(None);
             }
             if !self.query.is_row_by_row() {
-                let read = self.read(body, &ReadRecord::new)?;
+                let read = self.read(source, body, &ReadRecord::new)?;
                 last_matched = read.last().map_or(last_matched, |it| it.is_match);
                 waiting.extend(read.into_iter().filter(|it| it.is_match || needs_others));
                 return Ok(ControlFlow::Continue(()));
             }
-            let records = self.records(body)?;
+            let records = self.records(source, body)?;
             last_matched = records.last().map_or(last_matched, |it| it.is_match);
             pass_on(records, take)
         })?;
@@ -156,12 +164,13 @@ impl<'c> RecordReader<'c> {
         self.command.context() != (0, 0)
     }
 
-    fn records(&self, body: LineBody) -> anyhow::Result<Vec<PipedRecord>> {
+    fn records(&self, source: &LineSource, body: LineBody) -> anyhow::Result<Vec<PipedRecord>> {
         match &self.steps {
-            Some(steps) => self.after_steps(steps, self.read(body, &ReadRecord::new)?),
+            Some(steps) => self.after_steps(steps, self.read(source, body, &ReadRecord::new)?),
             None => {
-                let read = self
-                    .read(body, &|lines, is_match, record| self.record(lines, is_match, record));
+                let read = self.read(source, body, &|lines, is_match, record| {
+                    self.record(lines, is_match, record)
+                });
                 read?.into_iter().collect()
             }
         }
@@ -197,21 +206,25 @@ impl<'c> RecordReader<'c> {
     }
 
     /// What `make` makes of the lines of each record, of whether it matches, and of the record.
-    fn read<T>(&self, body: LineBody, make: &MakeRecord<'_, T>) -> anyhow::Result<Vec<T>> {
+    fn read<T>(
+        &self,
+        source: &LineSource,
+        body: LineBody,
+        make: &MakeRecord<'_, T>,
+    ) -> anyhow::Result<Vec<T>> {
         let first_line = body.first_line;
         let (body, head_lines) = body.joined();
         if body.is_empty() {
             return Ok(Vec::new());
         }
-        let arrival = UnixNanos(u64::try_from(Timestamp::now().as_nanosecond())?);
-        let request = RawRequest::of(Tenant::default(), BodyFormat::TextLogs, arrival, body);
-        let preview = match self.previewer.preview(request) {
+        let name = &source.name;
+        let preview = match self.previewer.preview(source.request(body)) {
             Ok(preview) => preview,
-            Err(reason) => bail!("stdin: from line {first_line} on: {reason}"),
+            Err(reason) => bail!("{name}: from line {first_line} on: {reason}"),
         };
         for (line, reason) in &preview.rejected {
             let line = first_line + (*line as u64).saturating_sub(1 + head_lines);
-            crate::cli::send::note_lost(&format!("stdin:{line}: {reason}"));
+            crate::cli::send::note_lost(&shown(&format!("{name}:{line}: {reason}")));
         }
 
         let view = RecordsView::new(preview.decoded.signal, &preview.decoded.records);
