@@ -31,15 +31,13 @@ use records::{InputSample, PipedRecord, RecordReader};
 /// Whether the query or the flags need the server of `--file`.
 pub(super) fn needs_server(command: &GrepCommand, query: &Query) -> bool {
     let makes_table = query.makes_table() || query.asks_for_patterns() || command.chart;
-    let needs_journeys = command.request || command.ids && limit(command).is_some();
+    // Only a store knows the journeys, and the newest ids.
+    let needs_store = command.request || command.ids && limit(command).is_some();
     let has_lines = matches!(
         command.files.file_format,
         FileFormat::AnyText | FileFormat::Text | FileFormat::Json | FileFormat::Raw
     );
-    makes_table
-        || !has_lines
-        || query.asks_for_requests()
-        || needs_journeys && !command.output.quiet
+    makes_table || !has_lines || query.asks_for_requests() || needs_store && !command.output.quiet
 }
 
 /// The number of matches to print, unless all are wanted.
@@ -128,14 +126,15 @@ impl Matches<'_> {
         printer: &mut Printer,
     ) -> anyhow::Result<ControlFlow<()>> {
         let command = self.command;
-        self.found += usize::from(record.is_match);
+        let is_new_match = record.is_match && !record.is_rest;
+        self.found += usize::from(is_new_match);
         if command.output.quiet || command.count {
             let is_done = command.output.quiet && record.is_match;
             return Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) });
         }
 
         if command.ids {
-            self.without_id += usize::from(record.is_match && record.id.is_none());
+            self.without_id += usize::from(is_new_match && record.id.is_none());
             let id = record.id.filter(|id| self.ids.insert(CanonicalId::of(id)));
             id.map(|id| printer.output.line(&visible(&id))).transpose()?;
         } else if let Some(limit) = limit(command) {
