@@ -12,6 +12,7 @@ from postgres import AS_OWNER, temporary_postgres
 
 def start_postgres(machine: Machine, host: str, database: str, password: str) -> str:
     """Start PostgreSQL with TLS and the role of deploy/postgres/role.sql. Return its CA."""
+    add_host(host)
     server = machine.enter_context(temporary_postgres("postgres", f"listen_addresses = '{OWN_IP}'"))
     data = server.folder
     names = ["-subj", "/CN=postgres", "-addext", f"subjectAltName=DNS:{host}"]
@@ -19,7 +20,6 @@ def start_postgres(machine: Machine, host: str, database: str, password: str) ->
     run(*AS_OWNER, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, *files)
     (data / "pg_hba.conf").write_text("local all all trust\nhost all all all scram-sha-256\n")
     server.control("--options=-c ssl=on", "restart")
-    add_host(host)
 
     # As on RDS, the administrator is no superuser.
     server.execute(f"CREATE ROLE owner LOGIN CREATEROLE; CREATE DATABASE {database} OWNER owner;")
