@@ -163,10 +163,11 @@ fn without_a_time_range_all_records_count() {
 }
 
 #[test]
-fn a_line_without_a_time_makes_no_silence() {
+fn a_line_without_a_time_or_from_the_future_makes_no_silence() {
     let machine = Machine::new();
     machine.write("README.txt", "ERROR reports are in logs/\n");
-    let files = ["--file", &samples(), "--file", "README.txt"];
+    machine.write("clock.log", "2099-01-01T00:00:00Z INFO tick\n");
+    let files = ["--file", &samples(), "--file", "README.txt", "--file", "clock.log"];
     let why = ["why", "-o", "csv", "--fields", "service,kind"];
     assert_eq!(
         stdout_of(&machine.run(&[&why[..], &files].concat())),
@@ -192,6 +193,15 @@ fn a_line_without_a_time_makes_no_silence() {
     let answer = answer["causes"].to_string();
     assert!(answer.contains("pool exhausted") && !answer.contains("silen"), "{answer}");
     assert!(open.stderr().contains("README.txt has no time"), "{}", open.stderr());
+}
+
+#[test]
+fn a_small_rate_is_not_shown_as_zero() {
+    let machine = Machine::new();
+    let line = |hour| format!("time=2026-01-01T0{hour}:00:00Z method=GET path=/ status=200\n");
+    machine.write("web.log", [0, 1].map(line).concat());
+    let table = stdout_of(&machine.run(&["services", "--file", "web.log"]));
+    assert!(table.contains(" <0.01 "), "{table}");
 }
 
 #[test]

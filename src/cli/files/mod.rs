@@ -99,29 +99,22 @@ pub(crate) fn closed_range(
 }
 
 /// The same for a command that looks for changes over time. Records without a time stand at the
-/// time of the import. Until then, the services of an old file would seem to be silent.
+/// time of the import, and a wrong clock may put one into the future. Until then, the services of
+/// an old file would seem to be silent.
 pub(crate) fn closed_range_of_activity(
     time: &TimeArguments,
     now: &ZonedDateTime,
     default: SignedDuration,
 ) -> anyhow::Result<TimeRange> {
-    let given = time.range(now)?;
-    let mut range = match named().and_then(Files::range_of_own_times) {
-        Some(all) => filled(given, all),
-        None => closed_range(time, now, default)?,
-    };
-
-    // After one record from the future, all other services would seem to be silent too.
-    if given.end.is_none() && given.start.is_some_and(|start| start < now.timestamp()) {
-        range.end = range.end.min(Some(now.timestamp()));
+    match named().and_then(Files::range_of_own_times) {
+        Some(all) => Ok(filled(time.range(now)?, all)),
+        None => time.range_or_last(default, now),
     }
-    Ok(range)
 }
 
 /// The end of that range, for the UI and for assistants.
 fn end_of_activity() -> Option<UnixNanos> {
-    let files = named()?;
-    let range = files.range_of_own_times().or_else(|| files.loaded()?.server.time_range())?;
+    let range = named()?.range_of_own_times()?;
     Some(UnixNanos(range.end?.as_nanosecond().try_into().ok()?))
 }
 
@@ -238,12 +231,20 @@ impl Files {
         self.loaded().is_some_and(|it| it.imported.has_skipped)
     }
 
-    /// The range of the records with a time, if records without one stand behind them.
+    /// The range of the records, without those at its end that have no time or lie in the future.
     fn range_of_own_times(&self) -> Option<TimeRange> {
         let Loaded { server, imported, period, .. } = self.loaded()?;
         let all = server.time_range()?;
-        let ends_in_import = imported.has_records_without_time && period.contains(&all.end?);
-        let end = server.end_before(period.start).filter(|_| ends_in_import)?;
+        let mut end = all.end?;
+
+        // A local time that is read as UTC is less than a day ahead.
+        let future = Timestamp::now() + SignedDuration::from_hours(24);
+        if end > future {
+            end = server.end_before(future).unwrap_or(end);
+        }
+        if imported.has_records_without_time && period.contains(&end) {
+            end = server.end_before(period.start).unwrap_or(end);
+        }
         Some(TimeRange { end: Some(end), ..all })
     }
 
