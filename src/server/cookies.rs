@@ -81,3 +81,14 @@ fn find(headers: &HeaderMap, is_wanted: impl Fn(&str) -> bool) -> Option<&str> {
     let lines = headers.get_all(COOKIE).iter().flat_map(|line| str::from_utf8(line.as_bytes()));
     lines.flat_map(Cookie::split_parse).flatten().find(|it| is_wanted(it.name()))?.value_raw()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_session_is_found_beside_a_cookie_that_is_not_ascii() {
+        let line = HeaderValue::from_bytes("city=Zürich; needle_session=abc".as_bytes()).unwrap();
+        assert_eq!(session_cookie(&HeaderMap::from_iter([(COOKIE, line)])), Some("abc"));
+    }
+}
