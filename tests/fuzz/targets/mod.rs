@@ -63,15 +63,16 @@ pub const TARGETS: [Target; 44] = [
     id_index::ID_INDEX,
     catalog::CATALOG,
     framing::FRAMING,
-    http::HTTP,
-    api::API,
-    api::STEPS,
     api::ACCESS,
     terminal::TERMINAL,
     send::SEND,
     arguments::ARGUMENTS,
     arguments::SETTINGS,
     addresses::ADDRESSES,
+    // These leave servers running, whose background work would count as memory of later inputs.
+    http::HTTP,
+    api::API,
+    api::STEPS,
 ];
 
 /// The memory that a decoder can use for any input: its empty columns, and rows without values.
