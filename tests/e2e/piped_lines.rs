@@ -100,11 +100,11 @@ fn the_flags_for_files_apply() {
 }
 
 #[test]
-fn binary_input_is_refused_unless_its_format_is_named() {
-    let packed = run(&["found"], b"BZh91AY&SY\x01\x02\nfound\n");
+fn a_file_of_another_kind_is_refused_and_lines_with_binary_frames_are_not() {
+    let packed = run(&["-c", "--allow-partial", "found"], b"BZh91AY&SY\x01\x02\nfound\n");
     assert_eq!(packed.status.code(), Some(2), "{packed:?}");
     assert!(stderr_of(&packed).contains("is compressed with bzip2"), "{packed:?}");
-    assert_eq!(grep(&["-c", "found", "--file-format", "text"], "BZh is found\n"), "1\n");
+    assert_eq!(grep(&["-c", "found"], "\x01\0\0\0\0\0\0\x06 found\n"), "1\n");
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn a_stack_trace_and_context_that_arrive_after_a_pause_are_printed() {
 fn a_quiet_search_ends_at_its_match_while_the_pipe_is_open() {
     let mut child = start(&["-q", "stock"], Stdio::piped());
     let mut input = child.stdin.take().unwrap();
-    input.write_all(b"ERROR no stock\n").unwrap();
+    input.write_all(b"[\n  \"a\"\n]\nERROR no stock\n").unwrap();
     assert_eq!(finish(&mut child, "the end of grep").status.code(), Some(0));
 }
 

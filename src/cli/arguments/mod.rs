@@ -107,7 +107,7 @@ pub(crate) enum FileFormat {
     Zipkin,
     /// Traces as Jaeger's page or API returns them.
     Jaeger,
-    /// The default of `--stdin`: any text is log lines, and other input is refused.
+    /// The default of `--stdin`: log lines, unless a signature names another kind of file.
     #[value(skip)]
     AnyText,
 }

@@ -102,7 +102,18 @@ impl Unpacker<'_, '_> {
         (self.visit)(input, Err(error.into())).map_err(UnpackError::Visitor)
     }
 
-    fn read_tar(&mut self, input: &Input, reader: Reader, depth: usize) -> Result<(), UnpackError> {
+    fn read_tar(
+        &mut self,
+        input: &Input,
+        mut reader: Reader,
+        depth: usize,
+    ) -> Result<(), UnpackError> {
+        // The crate refuses the header of `tar --label`, which has no size.
+        let first = reader.fill_buf()?.get(..TAR_BLOCK_BYTES).map(tar::Header::from_byte_slice);
+        if first.is_some_and(|header| header.entry_type().as_byte() == b'V') {
+            reader.consume(TAR_BLOCK_BYTES);
+        }
+
         let mut archive = tar::Archive::new(reader);
         // Another archive may follow the end of one, and so does the checksum of a compressed file.
         archive.set_ignore_zeros(true);
@@ -197,8 +208,8 @@ impl Unpacker<'_, '_> {
 }
 
 /// If an entry is a sparse file of the pax format, returns its name and skips the map of its holes.
-/// The parts between them are the lines of a log. The map is a count, and two numbers for each part,
-/// in whole blocks (GNU tar's manual, "PAX Format, Version 1.0").
+/// The parts between them are the lines of a log. The map is a count, and two numbers for each
+/// part, in whole blocks (GNU tar's manual, "PAX Format, Version 1.0").
 fn open_sparse(entry: &mut tar::Entry<'_, Reader>) -> io::Result<Option<Vec<u8>>> {
     let (mut name, mut has_map) = (None, false);
     for extension in entry.pax_extensions()?.into_iter().flatten().flatten() {

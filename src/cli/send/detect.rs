@@ -107,7 +107,9 @@ impl Head {
                 true => decoder.whole(&head.bytes).into_owned().into_bytes(),
                 false => head.bytes.clone(),
             };
-            if command.format != Format::Auto && head.bytes.len() >= TAR_BLOCK_BYTES {
+            // With a stated format, only an archive or a signature is still to be found.
+            let shows_kind = head.bytes.len() >= TAR_BLOCK_BYTES || head.bytes.contains(&b'\n');
+            if command.format != Format::Auto && shows_kind {
                 break;
             }
         }
@@ -135,9 +137,8 @@ impl Head {
             }
             Format::Auto => of_head(&self.text, self.is_whole),
             Format::OtlpProto => Ok(DetectedFormat::OtlpProtobuf),
-            _ if (is_in_folder || stated == Format::AnyText) && refused(&self.text).is_some() => {
-                of_head(&self.text, false)
-            }
+            _ if is_in_folder && refused(&self.text).is_some() => of_head(&self.text, false),
+            Format::AnyText if of_signature(&self.text).is_some() => of_head(&self.text, false),
             Format::OtlpJson => Ok(DetectedFormat::OtlpJson),
             Format::Zipkin => Ok(DetectedFormat::Traces(Target::Zipkin)),
             Format::Jaeger => Ok(DetectedFormat::Traces(Target::Jaeger)),
@@ -226,6 +227,22 @@ fn of_head(head: &[u8], whole: bool) -> Result<DetectedFormat, String> {
 
 /// What is neither text nor OTLP, and what to do with it.
 fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
+    // Only a follower meets an archive here.
+    let archive = ArchiveFormat::of_head(head)
+        .map(|_| ("an archive", "needle reads one only at its start, and not with --follow"));
+    of_signature(head).or(archive).or_else(|| {
+        // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
+        // as in wtmp and lastlog, have a run behind each field.
+        let runs = head.windows(2).filter(|pair| pair[0] != 0 && pair[1] == 0).count();
+        let others = head.iter().filter(|byte| matches!(byte, 1..=6 | 14..=26 | 28..=31)).count();
+        let filled = head.iter().filter(|byte| **byte != 0).count();
+        ((others + runs.saturating_sub(1)) * 20 > filled)
+            .then_some(("binary, and no OTLP", "name it by itself, with --format"))
+    })
+}
+
+/// The same for a file that its first bytes name. A text may begin with the same letters.
+fn of_signature(head: &[u8]) -> Option<(&'static str, &'static str)> {
     const KINDS: [(&[u8], &str, &str); 7] = [
         (b"BZh", "compressed with bzip2", "bzip2 -dc FILE | needle send -"),
         (b"\x04\x22\x4d\x18", "compressed with lz4", "lz4 -dc FILE | needle send -"),
@@ -236,22 +253,9 @@ fn refused(head: &[u8]) -> Option<(&'static str, &'static str)> {
         (b"SQLite format 3", "a SQLite database", "name a log file"),
         (b"\x7fELF", "a program", "name a log file"),
     ];
-    let known = KINDS
-        .into_iter()
-        .find(|(magic, ..)| head.starts_with(magic))
-        .map(|(_, name, way)| (name, way));
-    // Only a follower meets an archive here.
-    let archive = ArchiveFormat::of_head(head)
-        .map(|_| ("an archive", "needle reads one only at its start, and not with --follow"));
-    known.or(archive).or_else(|| {
-        // Rotation and power cuts leave a few long runs of zeros in a log. Records of fixed size,
-        // as in wtmp and lastlog, have a run behind each field.
-        let runs = head.windows(2).filter(|pair| pair[0] != 0 && pair[1] == 0).count();
-        let others = head.iter().filter(|byte| matches!(byte, 1..=6 | 14..=26 | 28..=31)).count();
-        let filled = head.iter().filter(|byte| **byte != 0).count();
-        ((others + runs.saturating_sub(1)) * 20 > filled)
-            .then_some(("binary, and no OTLP", "name it by itself, with --format"))
-    })
+    let is_text = str::from_utf8(head).is_ok() && !head.iter().any(|byte| matches!(byte, 0..=8));
+    let (_, name, way) = KINDS.into_iter().find(|(magic, ..)| head.starts_with(magic))?;
+    (!is_text).then_some((name, way))
 }
 
 #[cfg(test)]
@@ -268,6 +272,7 @@ mod tests {
             ("{} is what it said\n", DetectedFormat::Lines),
             ("{not json}\n", DetectedFormat::Lines),
             ("[main] INFO x\n", DetectedFormat::Lines),
+            ("BZh is a user\n", DetectedFormat::Lines),
             ("{\"msg\":\"x\"}\n{\"msg\":\"y\"}\n", DetectedFormat::Lines),
             ("\u{feff}{\n  \"msg\": \"x\",\n", DetectedFormat::Lines),
             ("[\n {\"msg\":1},", DetectedFormat::Lines),
@@ -285,7 +290,7 @@ mod tests {
         }
         for (head, named) in [
             (&b"\x7fELF\x02\x01\x01\0\0\0"[..], "a program"),
-            (b"BZh91AY&SY", "bzip2 -dc"),
+            (b"BZh91AY&SY\x94\x01", "bzip2 -dc"),
             (b"\x01\x02\x03\x04", "binary"),
             (br#"{"batches":[{"resource":{},"scopeSpans":[]}]}"#, "Tempo"),
             (br#"[{"traceId":"1","id":"2","binaryAnnotations":[]}]"#, "Zipkin v1"),

@@ -34,6 +34,7 @@ pub(super) fn for_each_body(
     take: &mut TakeLines<'_>,
 ) -> anyhow::Result<()> {
     let mut flow = ControlFlow::Continue(());
+    let (mut has_lines, mut has_unreadable_file) = (false, false);
     archives::for_each_file(
         command,
         &Input::default(),
@@ -48,6 +49,7 @@ pub(super) fn for_each_body(
                 detect::format(command, file, &mut reader)?;
                 let options = command.line_options(file.written());
                 lines::for_each_body(&source.name, reader, options, pace, &mut |body| {
+                    has_lines = true;
                     flow = take(&source, body)?;
                     Ok(flow)
                 })
@@ -55,10 +57,13 @@ pub(super) fn for_each_body(
             match read {
                 Err(error) if error.is::<Unreadable>() => {
                     note_lost(&shown(&super::pass::advice_for_files(&error)));
+                    has_unreadable_file = true;
                     Ok(())
                 }
                 read => read,
             }
         },
-    )
+    )?;
+    anyhow::ensure!(has_lines || !has_unreadable_file, "no file could be read");
+    Ok(())
 }

@@ -65,8 +65,13 @@ fn an_archive_gives_the_records_of_its_folder() {
     }
     assert_eq!(stdout_of(&machine.run(&[&EXPORT[..], &["--file", "logs"]].concat())), expected);
 
+    let mut label = tar::Header::new_old();
+    label.as_mut_bytes().fill(0);
+    label.set_entry_type(tar::EntryType::new(b'V'));
+    label.set_cksum();
     for (name, archive) in [
         ("bundle.tar", tar(members)),
+        ("labelled.tar", [label.as_bytes(), &tar(members)[..]].concat()),
         ("bundle.tar.gz", gzip(&tar(members))),
         ("bundle.zip", zip(members)),
         ("bundle.zip.gz", gzip(&zip(members))),
