@@ -108,6 +108,21 @@ fn a_file_of_another_kind_is_refused_and_lines_with_binary_frames_are_not() {
 }
 
 #[test]
+fn otlp_is_read_as_its_records() {
+    let log = |body, severity| json!({"body": {"stringValue": body}, "severityNumber": severity});
+    let logs = [log("declined", 17), log("paid", 9)];
+    let request = json!({"resourceLogs": [{"scopeLogs": [{"logRecords": logs}]}]});
+    for input in [format!("{request}\n"), format!("{request:#}")] {
+        assert_eq!(grep(&["level:error"], &input), "declined\n");
+    }
+
+    let mut child = start(&["-q", "level:error"], Stdio::piped());
+    let mut input = child.stdin.take().unwrap();
+    writeln!(input, "{request}").unwrap();
+    assert_eq!(finish(&mut child, "the end of grep").status.code(), Some(0));
+}
+
+#[test]
 fn matches_without_an_id_list_nothing() {
     let listed = run(&["-l", "audit"], LOG);
     assert_eq!(listed.status.code(), Some(1), "{listed:?}");

@@ -107,7 +107,7 @@ pub(crate) enum FileFormat {
     Zipkin,
     /// Traces as Jaeger's page or API returns them.
     Jaeger,
-    /// The default of `--stdin`: log lines, unless a signature names another kind of file.
+    /// The default of `--stdin`: like `Auto`, but without a long wait, and lines in doubt.
     #[value(skip)]
     AnyText,
 }

@@ -107,8 +107,9 @@ impl Head {
                 true => decoder.whole(&head.bytes).into_owned().into_bytes(),
                 false => head.bytes.clone(),
             };
-            // With a stated format, only an archive or a signature is still to be found.
-            let shows_kind = head.bytes.len() >= TAR_BLOCK_BYTES || head.bytes.contains(&b'\n');
+            // Only `auto` waits for the end of a document. A lone bracket shows nothing.
+            let has_line = head.bytes.contains(&b'\n') && head.bytes.trim_ascii().len() > 1;
+            let shows_kind = has_line || head.bytes.len() >= TAR_BLOCK_BYTES;
             if command.format != Format::Auto && shows_kind {
                 break;
             }
@@ -139,12 +140,13 @@ impl Head {
             Format::OtlpProto => Ok(DetectedFormat::OtlpProtobuf),
             _ if is_in_folder && refused(&self.text).is_some() => of_head(&self.text, false),
             Format::AnyText if of_signature(&self.text).is_some() => of_head(&self.text, false),
+            Format::AnyText => {
+                Ok(self.format(Format::Auto, false).unwrap_or(DetectedFormat::Lines))
+            }
             Format::OtlpJson => Ok(DetectedFormat::OtlpJson),
             Format::Zipkin => Ok(DetectedFormat::Traces(Target::Zipkin)),
             Format::Jaeger => Ok(DetectedFormat::Traces(Target::Jaeger)),
-            Format::Json | Format::Text | Format::Raw | Format::AnyText => {
-                Ok(DetectedFormat::Lines)
-            }
+            Format::Json | Format::Text | Format::Raw => Ok(DetectedFormat::Lines),
         }
     }
 }

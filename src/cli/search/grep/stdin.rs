@@ -17,7 +17,6 @@ use needle_storage::model::CanonicalId;
 
 use super::notes::{self, Printed};
 use super::{GrepCommand, typed_search};
-use crate::cli::arguments::FileFormat;
 use crate::cli::client::Search;
 use crate::cli::files::Files;
 use crate::cli::output::{LineKind, Printer};
@@ -33,11 +32,7 @@ pub(super) fn needs_server(command: &GrepCommand, query: &Query) -> bool {
     let makes_table = query.makes_table() || query.asks_for_patterns() || command.chart;
     // Only a store knows the journeys, and the newest ids.
     let needs_store = command.request || command.ids && limit(command).is_some();
-    let has_lines = matches!(
-        command.files.file_format,
-        FileFormat::AnyText | FileFormat::Text | FileFormat::Json | FileFormat::Raw
-    );
-    makes_table || !has_lines || query.asks_for_requests() || needs_store && !command.output.quiet
+    makes_table || query.asks_for_requests() || needs_store && !command.output.quiet
 }
 
 /// The number of matches to print, unless all are wanted.

@@ -107,7 +107,7 @@ impl<'c> RecordReader<'c> {
         let mut sample = InputSample { bodies: Vec::new(), is_whole: true };
         let (mut sample_bytes, mut last_matched) = (0, false);
         input.for_each_piped_body(PACE, &mut |source, mut body| {
-            sample.is_whole &= sample_bytes < SAMPLE_BYTES;
+            sample.is_whole &= sample_bytes < SAMPLE_BYTES && source.has_lines();
             if sample.is_whole {
                 sample_bytes += body.lines.len();
                 sample.add(source, &body);
@@ -126,7 +126,8 @@ impl<'c> RecordReader<'c> {
             }
 
             // The reader may refuse a very long line, which the user must be told.
-            let may_skip = !sample.is_whole && body.lines.len() < 2 * PACE.bytes;
+            let may_skip =
+                source.has_lines() && !sample.is_whole && body.lines.len() < 2 * PACE.bytes;
             if may_skip && filter.as_ref().is_some_and(|it| !it.may_match(&body.lines)) {
                 last_matched = false;
                 return take(None);
@@ -231,7 +232,8 @@ impl<'c> RecordReader<'c> {
         let mut in_range = Vec::from_iter(0..view.len() as u32);
         in_range.retain(|row| self.is_in_range(view.time(*row as usize)));
         let matches = self.query.filter().select(&view, &in_range);
-        let records = preview.lines.into_iter().enumerate().map(|(row, lines)| {
+        let lines = preview.lines.into_iter().chain(std::iter::repeat(String::new()));
+        let records = (0..view.len()).zip(lines).map(|(row, lines)| {
             let is_match = matches.binary_search(&(row as u32)).is_ok();
             make(lines, is_match, &|| view.record(row))
         });
@@ -249,7 +251,7 @@ impl<'c> RecordReader<'c> {
             piped.id = needle_query::journey_id(&record());
         }
 
-        // The records of a list within a document have no lines of their own.
+        // Those of OTLP, or of a list within a document, have no lines of their own.
         let is_shown = is_match || self.has_context();
         if is_shown && (!self.prints_lines || piped.lines.is_empty()) {
             piped.json = Some(RawValue::from_string(needle_web::record_json(record()))?);
