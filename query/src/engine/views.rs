@@ -4,7 +4,7 @@ mod affected_requests;
 mod around;
 mod calls;
 mod compare_plan;
-mod continued;
+pub(super) mod continued;
 mod error_tally;
 mod errors;
 mod explained_errors;

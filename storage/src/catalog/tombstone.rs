@@ -74,7 +74,8 @@ impl RecordList {
         self.0.serialized_size()
     }
 
-    pub(crate) fn contains(&self, record: RecordId) -> bool {
+    /// Whether it has this record.
+    pub fn contains(&self, record: RecordId) -> bool {
         self.0.contains(record.0)
     }
 

@@ -1,6 +1,7 @@
 //! Finds the records of a deletion, and refuses a condition that may mean other records than its
 //! author wants.
 
+mod continuations;
 mod listing;
 
 use std::sync::Arc;
@@ -142,7 +143,7 @@ fn find_matching(
         let other = without_texts.list(unlimited(of_origin()?, start, end), None)?;
 
         // If no origin has the name and none contradicts a line, only the mention can be meant.
-        let contradicted = Predicate::And(vec![filter, query.contradicted_by_origin()]);
+        let contradicted = Predicate::And(vec![filter.clone(), query.contradicted_by_origin()]);
         let is_ambiguous = other.records != found.records
             && (other.answer.matched > 0
                 || context.snapshot.count(&contradicted, start, end, &context.cancelled())?.0 > 0);
@@ -154,6 +155,10 @@ fn find_matching(
                 other.answer.matched, found.answer.matched
             )));
         }
+    }
+
+    if let Some(later) = continuations::of(context, &found)? {
+        found = listing.list(unlimited(Predicate::Or(vec![filter, later]), start, end), None)?;
     }
 
     selection.count_skipped((start, end));

@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use needle_storage::model::{
-    CONTINUES_KEY, MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, UnixNanos, column,
+    CONTINUES_KEY, MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldTest, Predicate};
 use twox_hash::XxHash3_64;
 
 use crate::engine::context::QueryContext;
 use crate::error::QueryError;
+use crate::language::Query;
 use crate::response::Scope;
 use crate::rollups::reader::Reader;
 use crate::search::error_records::{IS_ERROR, Occurrence, Shape};
@@ -108,7 +109,7 @@ fn scan_texts(
     let cancelled = context.cancelled();
     let reader = Reader::new(&snapshot, &cancelled, (start, end));
     let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME, column::BODY];
-    let keys = [STACK_TRACE_KEY, MESSAGE_KEY].map(str::to_owned).to_vec();
+    let keys = [STACK_TRACE_KEY, MESSAGE_KEY, CONTINUES_KEY].map(str::to_owned).to_vec();
     let texts = Predicate::Field { field: Field::Attribute(keys), test: FieldTest::Exists };
     let predicate = Predicate::And(vec![among, filter]);
     reader.scan(&predicate, &columns, Some(&texts), &mut |view, rows| {
@@ -182,6 +183,44 @@ impl ContinuedErrors {
             }
         }
     }
+}
+
+/// The continuations that go on from the `chosen` records of a service at one time. Each has a
+/// copy of the text before it.
+pub(in crate::engine) fn later_parts(
+    context: &QueryContext,
+    (time, service): (UnixNanos, &str),
+    is_chosen: &dyn Fn(RecordId) -> bool,
+) -> Result<Vec<RecordId>, QueryError> {
+    let (start, end) = (Some(time), Some(time.saturating_add_signed(1)));
+    let mut parts = BTreeMap::new();
+    let moment = Scope { query: Query::default(), start, end };
+    scan_texts(context, moment, Predicate::Signal(Signal::Logs), |view, row| {
+        let is_continuation = attribute(view, row, CONTINUES_KEY).is_some();
+        let part = match is_continuation {
+            true => Part::of_continuation(view, row),
+            false => Part { texts: texts_of(view, row), ..Part::default() },
+        };
+        parts.extend((view.service(row) == service).then(|| (view.record_id(row), part)));
+    })?;
+
+    // For each text: the parts that have it and are not continued yet, and whether each is chosen.
+    let mut open: HashMap<u64, Vec<usize>> = HashMap::new();
+    let mut states: Vec<Option<bool>> = Vec::new();
+    let mut later = Vec::new();
+    for (id, Part { texts, earlier_texts, .. }) in parts {
+        let follows_chosen = earlier_texts.iter().rev().find_map(|text| {
+            let places = open.get_mut(text)?;
+            std::iter::from_fn(|| places.pop()).find_map(|at| states[at].take())
+        });
+        let follows_chosen = follows_chosen.unwrap_or(false);
+        later.extend((follows_chosen && !is_chosen(id)).then_some(id));
+        for text in texts {
+            open.entry(text).or_default().push(states.len());
+        }
+        states.push(Some(follows_chosen || is_chosen(id)));
+    }
+    Ok(later)
 }
 
 /// The parts of one moment for which no later part stands, unless they continue no error.
