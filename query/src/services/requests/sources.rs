@@ -124,7 +124,8 @@ pub(super) fn find<E: From<ReadError>>(
     let with_lines = finder.services(|_, sent| sent.logs.all >= sent.served.all.max(1));
     let inbound = finder.count_lines(Lines::Inbound, with_lines)?;
     let mut spans = finder.count_spans(&inbound)?;
-    let later = finder.later_sources(spans.clone(), &inbound)?;
+    let mut later = finder.later_sources(spans.clone(), &inbound)?;
+    later.extend(finder.with_lines_of_failures(&inbound)?.map(|it| (it, RequestSource::LogIds)));
     spans.retain(|name, _| !later.contains_key(name));
     let note = note_on_lines(&spans, &inbound);
     let may_use = |name: &str, source| later.get(name).is_none_or(|it| *it == source);
@@ -226,6 +227,21 @@ impl Finder<'_, '_> {
         let ids = ids.filter(|(name, ids)| is_sample(chosen[name], *ids));
         later.extend(ids.map(|(name, _)| (name, RequestSource::LogIds)));
         Ok(later)
+    }
+
+    /// The services without spans that write an access line only for a request that fails, as
+    /// Fastify does. Their ids show many more requests.
+    fn with_lines_of_failures(
+        &self,
+        lines: &Counts,
+    ) -> Result<impl Iterator<Item = String>, ReadError> {
+        let doubtful = self.services(|name, sent| {
+            let only_fail = |it: &Count| it.failed == it.all && are_many_more(sent.logs, *it);
+            sent.served.all == 0 && !sent.possible_entries && lines.get(name).is_some_and(only_fail)
+        });
+        let mut ids = self.count(RequestSource::LogIds, &doubtful)?;
+        ids.retain(|name, ids| are_many_more(*ids, lines[name]));
+        Ok(ids.into_keys())
     }
 
     /// Whether most of the first matching logs of a service have a `wanted` span of it in their
