@@ -223,6 +223,9 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
         STACK_TRACE_KEY | "error.type" => {
             record.attributes.0.iter().any(|(key, _)| key == CONTINUES_KEY)
         }
+        "level" | "levelname" | "levelno" | "level_name" => repeats_level(entry, record),
+        // Python's `logging` has the time of its record there.
+        "asctime" => true,
         _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY | ORIGINAL_KEY | "log.file.path"),
     };
     // A log without a body has taken its message from its exception.
@@ -243,6 +246,12 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
         && !is_no_error(&entry.text)
         && !message.contains(&entry.text);
     Some(if is_error { PairKind::Error } else { PairKind::Field })
+}
+
+/// Whether a value is the level of its record, as a word or as a number of pino or Python.
+fn repeats_level(entry: &Entry, record: &Record) -> bool {
+    let is_number = matches!(&*entry.text, "10" | "20" | "30" | "40" | "50" | "60");
+    record.severity.as_ref().is_some_and(|own| is_number || own.eq_ignore_ascii_case(&entry.text))
 }
 
 /// Whether the value of a key for errors says nothing. Go prints a nil error as `<nil>`, and the
