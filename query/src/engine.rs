@@ -47,6 +47,7 @@ use needle_storage::{ClusterReport, Store};
 
 use crate::error::QueryError;
 use crate::journey::cache::JourneyCache;
+use crate::journey::late_ids::{LateIdKey, LateIdKeys};
 use crate::journey::neighbors::NeighborCache;
 use crate::language::Query;
 use crate::limits::{LISTED_JOURNEY_BYTES_MAX, TIMEOUT_RESERVE_SHARE};
@@ -127,6 +128,7 @@ pub struct QueryEngine {
     filter: Option<RecordFilter>,
     /// The limit of its journeys, if they are the entries of a list.
     listed_limit: Option<JourneyLimit>,
+    late_id_keys: Arc<LateIdKeys>,
 }
 
 impl QueryEngine {
@@ -162,7 +164,14 @@ impl QueryEngine {
             deadline: None,
             filter: None,
             listed_limit: None,
+            late_id_keys: Arc::default(),
         }
+    }
+
+    /// Lets the journeys of this engine and its clones find the records that were stored before
+    /// these keys became ids.
+    pub fn set_late_id_keys(&self, keys: Vec<LateIdKey>) {
+        self.late_id_keys.set(keys);
     }
 
     /// The same engine for a client that waits so long from now on, and accepts a partial answer.

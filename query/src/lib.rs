@@ -28,6 +28,7 @@ pub use engine::{
     serve_statement,
 };
 pub use error::QueryError;
+pub use journey::late_ids::LateIdKey;
 pub use language::{
     AttributeScope, ExemplarTargets, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries,
     SampleTimes, SpanAttribute, TempoExemplar, TempoSeries, TraceQl, attribute_condition,

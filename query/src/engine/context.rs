@@ -15,6 +15,7 @@ use needle_storage::{
 
 use super::memory::{Held, QueryMemory};
 use super::report::{Report, TimeRange};
+use crate::journey::late_ids::{self, LateIdKey};
 use crate::journey::neighbors::{Learned, NeighborCache, NeighborReader};
 use crate::journey::{self, bulk};
 use crate::language::Query;
@@ -45,6 +46,7 @@ pub(super) struct QueryContext {
     pub(super) journey_limit: JourneyLimit,
     /// What the records of its journeys count as.
     journeys_are: Held,
+    late_id_keys: Vec<LateIdKey>,
     pub(super) report: Report,
     pub(super) deadline: Option<Instant>,
     /// What `is:request` and `is:failed` select in the steps of the query.
@@ -70,6 +72,7 @@ impl QueryContext {
             memory: None,
             journey_limit: JourneyLimit::default(),
             journeys_are: Held::Work,
+            late_id_keys: Vec::new(),
             report,
             deadline: None,
             requests: None,
@@ -87,8 +90,9 @@ impl QueryContext {
     }
 
     /// The same query, whose answer is one journey within a limit.
-    pub(super) fn for_journey(&self, limit: &JourneyLimit) -> QueryContext {
-        QueryContext { journey_limit: limit.clone(), journeys_are: Held::Answer, ..self.clone() }
+    pub(super) fn for_journey(&self, limit: &JourneyLimit, late: &[LateIdKey]) -> QueryContext {
+        let (journey_limit, journeys_are) = (limit.clone(), Held::Answer);
+        QueryContext { journey_limit, journeys_are, late_id_keys: late.to_vec(), ..self.clone() }
     }
 
     /// The same query with an empty report. The flag cancels it, and `progress` has its scans.
@@ -133,23 +137,23 @@ impl QueryContext {
             if self.hides_records() { ExcludedRecords::of(&is_excluded) } else { *known };
         let stops = || cancelled() || self.lacks_memory();
         let mut count = 0_usize;
-        journey::read_outlines(
-            &self.snapshot,
-            terms,
-            &excluded,
-            whole_max,
-            &stops,
-            &mut |record, place| {
-                count += 1;
-                if count.is_multiple_of(JOURNEY_RECORDS_PER_CHARGE) {
-                    // Records beyond the limit are only counted.
-                    let bytes = count.saturating_mul(JOURNEY_RECORD_BYTES);
-                    let bytes = bytes.min(self.journey_limit.bytes_max());
-                    self.memory.iter().for_each(|it| _ = it.hold_about(self.journeys_are, bytes));
-                }
-                take(record, place);
-            },
-        )
+        let mut visit = |record, place| {
+            count += 1;
+            if count.is_multiple_of(JOURNEY_RECORDS_PER_CHARGE) {
+                // Records beyond the limit are only counted.
+                let bytes = count.saturating_mul(JOURNEY_RECORD_BYTES);
+                let bytes = bytes.min(self.journey_limit.bytes_max());
+                self.memory.iter().for_each(|it| _ = it.hold_about(self.journeys_are, bytes));
+            }
+            take(record, place);
+        };
+        let snapshot = &self.snapshot;
+        let mut coverage =
+            journey::read_outlines(snapshot, terms, &excluded, whole_max, &stops, &mut visit)?;
+        let keys = &self.late_id_keys;
+        coverage
+            .add_failures(late_ids::read(snapshot, keys, terms, &excluded, &stops, &mut visit)?);
+        Ok(coverage)
     }
 
     fn lacks_memory(&self) -> bool {

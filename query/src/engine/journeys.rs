@@ -36,9 +36,9 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let key = CacheKey::of(tenant, &request, &limit);
+        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
         self.run("journey", tenant, move |context| {
-            page_of(&context.for_journey(&limit), &cache, &key, &request)
+            page_of(&context.for_journey(&limit, &late), &cache, &key, &request)
         })
         .await
     }
@@ -50,10 +50,10 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let key = CacheKey::of(tenant, &request, &limit);
+        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
         self.run("journey", tenant, move |context| {
             // They are not cached with the tree, because a deletion of them leaves it intact.
-            let mut journey = page_of(&context.for_journey(&limit), &cache, &key, &request)?;
+            let mut journey = page_of(&context.for_journey(&limit, &late), &cache, &key, &request)?;
             if let Some(journey) = journey.as_mut().filter(|_| request.cursor.is_none()) {
                 let bytes_max = context.snapshot.page_bytes_max() / MENTIONS_PAGE_SHARE;
                 let snapshot = context.snapshot.with_smaller_pages(bytes_max);
@@ -72,9 +72,9 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<(Journey, String)>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let key = CacheKey::of(tenant, &request, &limit);
+        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
         self.run("journey", tenant, move |context| {
-            let context = context.for_journey(&limit);
+            let context = context.for_journey(&limit, &late);
             if let Some(same) = cache.get_fresh(&key, &context.snapshot) {
                 return Ok(Some((same.outline.journey.clone(), same.name.to_string())));
             }

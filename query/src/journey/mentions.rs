@@ -38,7 +38,10 @@ pub(crate) fn find(
     let is_long =
         |id: &String| CanonicalId::of(id).is_some_and(|it| own.contains(&it) && !is_weak(&it));
     let traces = Vec::from_iter(journey.trace_ids.iter().map(ToString::to_string));
-    let ids = journey.request_ids.iter().chain(&traces);
+    // Lines have a trace id of 64 bits without the zeros that fill it up.
+    let short = traces.iter().filter_map(|id| id.strip_prefix("0000000000000000"));
+    let short = Vec::from_iter(short.map(str::to_owned));
+    let ids = journey.request_ids.iter().chain(&traces).chain(&short);
     let ids = Vec::from_iter(ids.filter(|id| is_long(id)).take(IDS_MAX));
     if ids.is_empty() {
         return Ok(None);

@@ -7,6 +7,7 @@ pub(crate) mod background;
 pub(crate) mod bulk;
 pub(crate) mod cache;
 pub(crate) mod first_error;
+pub(crate) mod late_ids;
 pub(crate) mod list;
 pub(crate) mod mentions;
 pub(crate) mod neighbor_calls;
