@@ -8,6 +8,7 @@ mod container;
 mod demo;
 mod duration;
 mod exit;
+mod formats;
 #[doc(hidden)]
 pub mod fuzzing;
 mod http_client;

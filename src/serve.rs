@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::FutureExt as _;
+use futures::future::join_all;
 use needle_ingest::{Ingest, Source, decoder};
 use needle_query::{QueryEngine, summarize};
 use needle_storage::{LocalDisk, OpenError, PeerCertificates, PeerSettings, Store, SystemClock};
@@ -21,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auth_setup::AuthSetup;
 use crate::exit::{ConfigError, ExitStatus};
-use crate::jobs::{AlertJob, KafkaJob, RuleFile, kafka_settings};
+use crate::formats::Formats;
+use crate::jobs::{AlertJob, FormatJob, KafkaJob, RuleFile, kafka_settings};
 use crate::server::{
     ErrorFormat, ListenerConfig, ProtectedRouter, RefusedSenders, ServerMetrics, SourceListener,
     peers, raise_descriptors,
@@ -60,6 +62,7 @@ pub(crate) struct ServeCommand {
 pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
     crate::allocator::restart_with_server_options();
     let source = SettingsSource::of_server(command.config.as_deref(), &command.flags);
+    let watched = FormatJob::watch(&source);
     let mut settings = source.load()?;
     source.check_folder_lasts(&settings.storage.data)?;
     settings.storage.allow_shorter_retention = command.yes;
@@ -83,6 +86,7 @@ pub(crate) fn run(command: &ServeCommand) -> anyhow::Result<ExitStatus> {
                 std::process::exit(0);
             }
         };
+        server.formats.iter().for_each(|job| job.follow(watched.clone()));
         // This may log. After `ready`, no blocked write may delay the wait for a signal.
         systemd::report(systemd::Progress::Ready);
         server.announce();
@@ -385,6 +389,8 @@ pub(crate) struct Server {
     /// The routes of the port for the UI and the API.
     http_routes: ProtectedRouter,
     alerts: AlertJob,
+    /// None for the server of `--file`.
+    formats: Option<FormatJob>,
     listening: JoinSet<&'static str>,
     /// The ports without HTTP, and Kafka. They end before ingest refuses records.
     sources: JoinSet<&'static str>,
@@ -410,6 +416,8 @@ impl Server {
             open(settings, &listeners, peers.clone()).await?;
         let ingest = Ingest::new(store.clone(), settings.ingest.clone(), &mut registry);
         let (engine, tasks) = query_engine(settings, &store, &peers, &mut registry)?;
+        let formats = Arc::new(Formats::new(&ingest, &store, &engine));
+        let format_job = FormatJob::start(&formats, &store).await?;
         let url = match (address(&addresses, "http"), &settings.external_url) {
             (Err(_), Some(url)) => url.clone(),
             (http, _) => settings.external_url(http?)?,
@@ -440,6 +448,7 @@ impl Server {
             .with_path_hint(if roles.ingest { hint_of_source } else { hint_of_role })
             .with_refusal(auth.refusal.clone())
             .with_metrics(web_metrics)
+            .with_formats(formats)
             .with_documents(store.metadata())
             .with_roles(settings.named_roles()?.of_readers())
             .with_ui_settings(settings.ui.clone())
@@ -465,6 +474,7 @@ impl Server {
             web,
             http_routes,
             alerts,
+            formats: format_job,
             listening,
             sources,
             sources_shutdown,
@@ -535,7 +545,8 @@ impl Server {
             join_listeners(&mut self.listening).await;
         };
         let requests = tokio::time::timeout(self.drain_timeout, requests);
-        if tokio::join!(self.alerts.stop(), requests).1.is_err() {
+        let formats = join_all(self.formats.iter().map(FormatJob::store_counts));
+        if tokio::join!(self.alerts.stop(), formats, requests).2.is_err() {
             self.shutdown.cancel();
             self.cut.cancel();
             if !self.sources.is_empty() {

@@ -2,12 +2,13 @@
 //! replays its write-ahead log.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
 use needle_storage::{DecodedRequest, RawRequest};
 
 use crate::boundaries::Boundary;
 use crate::ids::IdFinder;
-use crate::line_formats::LineFormatCache;
+use crate::line_formats::{KnownSources, ObservedSource, StatedFormatCache};
 use crate::notes::{is_of_earlier_version, is_replayed};
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
@@ -20,22 +21,25 @@ use crate::validate::Rejections;
 pub(crate) struct Decoder {
     pub(crate) settings: IngestSettings,
     pub(crate) ids: IdFinder,
-    pub(crate) line_formats: LineFormatCache,
+    pub(crate) line_formats: StatedFormatCache,
+    /// The learned formats. They outlast a change of the settings, and so do the open records.
+    pub(crate) sources: Arc<KnownSources>,
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
-    pub(crate) open_records: OpenRecords,
+    pub(crate) open_records: Arc<OpenRecords>,
 }
 
 impl Decoder {
     pub(crate) fn new(settings: IngestSettings) -> Decoder {
         let ids = IdFinder::new(&settings.request_id_keys);
-        let line_formats = LineFormatCache::new(&settings.line_formats);
+        let line_formats = StatedFormatCache::new(&settings.line_formats, &settings.saved_formats);
         Decoder {
             settings,
             ids,
             line_formats,
             keeps_lines: false,
-            open_records: OpenRecords::default(),
+            sources: Arc::default(),
+            open_records: Arc::default(),
         }
     }
 }
@@ -57,6 +61,10 @@ pub(crate) struct DecodeResult {
     pub(crate) continued: Vec<(usize, EarlierPart)>,
     /// The decisions about its lines, if it was read by a plan.
     pub(crate) boundaries: Vec<Boundary>,
+    /// What its lines have shown of their sources.
+    pub(crate) sources: Vec<ObservedSource>,
+    /// The learned formats that it was read with, as JSON objects with commas between them.
+    pub(crate) formats: String,
 }
 
 /// Why a whole body was rejected.

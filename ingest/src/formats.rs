@@ -32,7 +32,9 @@ pub fn decoder(settings: &IngestSettings) -> SharedDecoder {
 
 impl RequestDecoder for Decoder {
     fn decode(&self, request: &RawRequest) -> Result<DecodedRequest, String> {
-        self.read(request).map(|outcome| outcome.decoded).map_err(|error| error.to_string())
+        self.read_learning(request)
+            .map(|outcome| outcome.decoded)
+            .map_err(|error| error.to_string())
     }
 
     fn decode_numbered(
@@ -66,6 +68,7 @@ impl RequestDecoder for Decoder {
             tenant_bytes_per_second_max: _,
             // Each request holds them.
             line_formats: _,
+            saved_formats: _,
             path_prefix: _,
             elasticsearch_version: _,
             metrics: _,
@@ -105,7 +108,7 @@ impl RequestDecoder for Decoder {
 
 impl Decoder {
     pub(crate) fn decode(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
-        let (mut read, rules) = (self.read(request), &self.settings.policy.redaction);
+        let (mut read, rules) = (self.read_learning(request), &self.settings.policy.redaction);
         // Reasons reach the status and the log of the server.
         match &mut read {
             Ok(read) => redact_messages(
@@ -131,12 +134,12 @@ impl Decoder {
 
     /// Reads a request of the log as on arrival.
     fn replay(&self, mut request: RawRequest, ids: usize) -> Result<DecodedRequest, DecodeError> {
-        let first = self.read(&request)?;
+        let first = self.read_learning(&request)?;
 
         // A retention that was shortened since must not reject what was accepted.
         if first.rejections.count > 0 && first.decoded.records.num_rows() < ids {
             notes::note_any_age(&mut request);
-            let all = self.read(&request)?.decoded;
+            let all = self.read_learning(&request)?.decoded;
             if all.records.num_rows() == ids {
                 return Ok(all);
             }
@@ -178,7 +181,8 @@ impl Decoder {
         ids: usize,
         doubt_min: Doubt,
     ) -> Result<DecodedRequest, DecodeError> {
-        let read = self.read(&notes::with_plan(request, &plan))?;
+        let read = self.read_learning(&notes::with_plan(request, &plan))?;
+        let request = &notes::with_formats(request, &read.formats);
         let records = read.decoded.records.num_rows();
         let Some(begins) = boundaries::fit(&read.boundaries, records, ids, doubt_min) else {
             return Ok(read.decoded);
@@ -196,7 +200,12 @@ impl Decoder {
         Ok(self.read(&notes::with_plan(request, &Plan { begins, ..plan }))?.decoded)
     }
 
-    fn read(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
+    /// Reads a request, and learns the formats of its sources unless it has noted them.
+    fn read_learning(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
+        lines::read_learning(self, request, &|request| self.read(request))
+    }
+
+    pub(crate) fn read(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
         #[cfg(test)]
         assert!(
             request.body != crate::otlp::tests::FATAL_BODY,

@@ -7,10 +7,12 @@ mod compression;
 mod cpu_pool;
 mod decode;
 mod error;
+mod format_exchange;
 mod formats;
 #[doc(hidden)]
 pub mod fuzzing;
 mod ids;
+mod learned_file;
 mod line_formats;
 mod lines;
 mod members;
@@ -33,9 +35,13 @@ mod timestamps;
 mod validate;
 
 pub use body::MayStayOpen;
+pub use format_exchange::FormatExchange;
 pub use formats::{Preview, Previewer, decoder};
-pub use line_formats::LineFormat;
-pub use lines::{BodyFilter, Charset, CutLine, LineCutter, TextDecoder, TextNotice, workload_of};
+pub use learned_file::LearnedFile;
+pub use line_formats::{DateOrder, Keys, LineFormat, SourceReport};
+pub use lines::{
+    BodyFilter, Charset, CutLine, FileTime, LineCutter, TextDecoder, TextNotice, workload_of,
+};
 pub use notes::ClientAddress;
 pub use policy::{DropRule, PolicyOutcome, StoragePolicy};
 pub use redaction::{Redaction, RedactionCounts};

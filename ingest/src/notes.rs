@@ -6,14 +6,15 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use needle_storage::model::Signal;
-use needle_storage::{RawRequest, Retention};
+use needle_storage::{BodyFormat, RawRequest, Retention};
 
 use crate::boundaries::Plan;
+use crate::line_formats::{LearnedFormat, LineFormat, Seeds, SourceName, key_hash};
 use crate::open_records::EarlierPart;
 
 /// Raise it when a release finds other records in a body than the release before it. Older nodes
 /// of a cluster then leave such bodies to newer ones.
-pub(crate) const READER_VERSION: u32 = 4;
+pub(crate) const READER_VERSION: u32 = 5;
 
 /// The version of the reader that has accepted a request of logs. Versions 1 and 2 wrote none.
 const READER: &str = "note.reader";
@@ -21,6 +22,14 @@ const READER: &str = "note.reader";
 const REPLAYED: &str = "note.replayed";
 /// The records of earlier requests that a request continues, as JSON.
 const CONTINUED: &str = "note.continued";
+/// The learned formats that a request was read with, as JSON.
+const FORMATS: &str = "note.formats";
+/// The formats that a client has learned from its file, as JSON. It is never stored.
+pub(crate) const SEEDS: &str = "learned";
+/// Names the pipe or the file whose lines a client sends when they are written.
+pub(crate) const STREAM: &str = "stream";
+/// The zone of the machine of that client.
+pub(crate) const MACHINE_ZONE: &str = "machine_zone";
 /// Marks a request whose records are accepted whatever their age is.
 const ANY_AGE: &str = "note.any-age";
 /// The plan by which replay reads a request, as JSON. It is never stored.
@@ -40,16 +49,66 @@ pub(crate) fn note_client(request: &mut RawRequest, client: Option<ClientAddress
 /// Tells the sender of a request that arrives from others: by its tenant, its address and what it
 /// says about its lines.
 pub(crate) fn client_key(request: &RawRequest) -> Option<u64> {
-    let is_arriving = request.option(READER).is_some() && !is_replayed(request);
     let hasher = ahash::RandomState::with_seeds(5, 6, 7, 8);
     // A sum does not depend on the order of the options.
-    let options = request.options.iter().map(|it| hasher.hash_one(it)).fold(0, u64::wrapping_add);
-    is_arriving.then(|| hasher.hash_one((&request.tenant, &request.service, options)))
+    let options = request.options.iter().filter(|(name, _)| name != FORMATS);
+    let options = options.map(|it| hasher.hash_one(it)).fold(0, u64::wrapping_add);
+    is_arriving(request).then(|| hasher.hash_one((&request.tenant, &request.service, options)))
+}
+
+pub(crate) fn is_arriving(request: &RawRequest) -> bool {
+    request.option(READER).is_some() && !is_replayed(request)
+}
+
+/// Copies a request, and notes the learned formats with which it is read.
+pub(crate) fn with_formats(request: &RawRequest, formats: &str) -> RawRequest {
+    let mut request = request.clone();
+    request.options.push((FORMATS.to_owned(), format!("[{formats}]")));
+    request
+}
+
+/// The learned formats with which a request is read. None if they are still to be learned.
+pub(crate) fn learned_formats(request: &RawRequest) -> Option<Vec<LineFormat>> {
+    match request.option(FORMATS) {
+        Some(json) => serde_json::from_str(json).ok(),
+        None => (is_replayed(request) && !is_of_older_reader(request)).then(Vec::new),
+    }
+}
+
+/// What the client of a request has learned from its file. The server learns what it cannot read.
+pub(crate) fn seeds(request: &RawRequest) -> Seeds {
+    let parts = [request.option(SEEDS), request.option(STREAM)];
+    let named = |learned: LearnedFormat| {
+        // This leaves out the parts that only a user may state.
+        let format = LineFormat::default().filled_from(&learned.format);
+        let LineFormat { service, file, .. } = learned.format;
+        let learned = LearnedFormat { format: LineFormat { service, file, ..format }, ..learned };
+        (SourceName::of_format(&learned.format), learned)
+    };
+    let all = parts[0].and_then(|json| serde_json::from_str::<Vec<_>>(json).ok());
+    Seeds {
+        formats: all.into_iter().flatten().map(named).collect(),
+        input: parts.into_iter().flatten().map(key_hash).fold(0, u64::wrapping_add),
+    }
+}
+
+/// Whether the lines of a request may have been written just now.
+pub(crate) fn may_be_live(request: &RawRequest) -> bool {
+    let is_body = matches!(request.format, BodyFormat::TextLogs | BodyFormat::JsonLogs);
+    let is_import = request.option(SEEDS).is_some() && request.option(STREAM).is_none();
+    is_body && is_arriving(request) && !is_import
 }
 
 /// Makes the notes of a request that was decoded those that the log stores.
-pub(crate) fn note_result(request: &mut RawRequest, continued: &[(usize, EarlierPart)]) {
-    request.options.retain(|(name, _)| name != CLIENT);
+pub(crate) fn note_result(
+    request: &mut RawRequest,
+    continued: &[(usize, EarlierPart)],
+    formats: &str,
+) {
+    request.options.retain(|(name, _)| ![CLIENT, SEEDS, STREAM, MACHINE_ZONE].contains(&&**name));
+    if !formats.is_empty() {
+        request.options.push((FORMATS.to_owned(), format!("[{formats}]")));
+    }
     if !continued.is_empty() {
         let json = serde_json::to_string(continued).expect("an earlier part is a plain struct");
         request.options.push((CONTINUED.to_owned(), json));
@@ -107,6 +166,13 @@ pub(crate) fn with_plan(request: &RawRequest, plan: &Plan) -> RawRequest {
 /// The plan by which a request is read.
 pub(crate) fn plan(request: &RawRequest) -> Option<Plan> {
     serde_json::from_str(request.option(PLAN)?).ok()
+}
+
+/// Whether a request of logs was accepted by the retention of its service alone, as in 0.2.0.
+pub(crate) fn has_one_name(request: &RawRequest) -> bool {
+    const READER_OF_ALL_NAMES: u32 = 4;
+    let version = request.option(READER).and_then(|version| version.parse().ok());
+    is_of_older_reader(request) && version < Some(READER_OF_ALL_NAMES)
 }
 
 /// Whether any reader before this one has accepted a request of logs.

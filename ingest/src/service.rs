@@ -2,7 +2,7 @@
 //! acknowledge.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use ::http::Extensions;
 use needle_storage::model::{Signal, Tenant};
@@ -46,7 +46,9 @@ struct IngestInner {
     in_flight_requests: TaskTracker,
     /// Is cancelled at the same time, to end the requests that stay open.
     closing: CancellationToken,
-    decoder: Decoder,
+    /// As they were at the start. The decoder has the parts that can change.
+    settings: IngestSettings,
+    decoder: RwLock<Arc<Decoder>>,
     cpu_pool: CpuPool,
     tenant_limits: TenantLimits,
     metrics: Metrics,
@@ -210,16 +212,17 @@ impl Ingest {
         metrics: &mut Registry,
     ) -> Ingest {
         let tenant_limits = TenantLimits::of(&settings);
-        let decoder = Decoder::new(settings);
+        let decoder = RwLock::new(Arc::new(Decoder::new(settings.clone())));
         let accounting = target.accounting();
         let (metrics, in_flight_requests) = (Metrics::register(metrics), TaskTracker::new());
-        metrics.count_policy(&decoder.settings.policy, &PolicyOutcome::default());
+        metrics.count_policy(&settings.policy, &PolicyOutcome::default());
         Ingest {
             inner: Arc::new(IngestInner {
                 target,
                 accounting,
                 in_flight_requests,
                 closing: CancellationToken::new(),
+                settings,
                 decoder,
                 cpu_pool: CpuPool::new(),
                 tenant_limits,
@@ -278,8 +281,24 @@ impl Ingest {
         !self.inner.in_flight_requests.is_closed() && self.inner.target.is_ready()
     }
 
+    /// The settings of the start, for the limits.
     pub(crate) fn settings(&self) -> &IngestSettings {
-        &self.inner.decoder.settings
+        &self.inner.settings
+    }
+
+    /// The decoder of the next request, with the present formats and policy.
+    pub(crate) fn decoder(&self) -> Arc<Decoder> {
+        self.inner.decoder.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Changes the formats or the policy for the requests that arrive from now on.
+    pub(crate) fn change_settings(&self, change: impl FnOnce(&mut IngestSettings)) {
+        let mut decoder = self.inner.decoder.write().unwrap_or_else(PoisonError::into_inner);
+        let mut settings = decoder.settings.clone();
+        change(&mut settings);
+        self.inner.metrics.count_policy(&settings.policy, &PolicyOutcome::default());
+        let (sources, open_records) = (decoder.sources.clone(), decoder.open_records.clone());
+        *decoder = Arc::new(Decoder { sources, open_records, ..Decoder::new(settings) });
     }
 
     /// Creates the byte reservation of one request. Fails if the tenant exceeds its rate limit.
@@ -320,9 +339,9 @@ impl Ingest {
         metrics.body_bytes.get_or_create(&source).inc_by(request.body.len() as u64);
         let room = self.inner.target.wait_for_room(request.body.len()).await?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
-        let has_key = idempotency_key.is_some();
+        let (has_key, decoder) = (idempotency_key.is_some(), self.decoder());
         let DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready } =
-            self.decode(request, idempotency_key).await?;
+            self.decode(&decoder, request, idempotency_key).await?;
         metrics.requests.get_or_create(&source).inc();
         let forms: Vec<_> = warnings.forms().into_iter().filter(|(_, count)| *count > 0).collect();
         for (form, count) in &forms {
@@ -335,7 +354,7 @@ impl Ingest {
         let mut entry = self.inner.accounting.receive(account, received, rejections.count, usable);
         let dropped = outcome.dropped.iter().sum();
         entry.dropped(dropped);
-        metrics.count_policy(&self.settings().policy, &outcome);
+        metrics.count_policy(&decoder.settings.policy, &outcome);
         // Only a sender that chooses its keys can have deleted records stored again.
         let repeat = ready.as_ref().filter(|_| has_key).and_then(PreparedBatch::as_repeat);
         drop(room);
@@ -344,7 +363,7 @@ impl Ingest {
             None => Ok(WriteResult { stored: 0, deduplicated: 0 }),
         };
         if !matches!(written, Ok(WriteResult { deduplicated: 0, .. })) {
-            self.inner.decoder.open_records.restore(replaced);
+            decoder.open_records.restore(replaced);
         }
         let WriteResult { stored, deduplicated: repeats } = written?;
         let deleted = match (&self.inner.target, repeat) {
@@ -370,16 +389,17 @@ impl Ingest {
     /// a dead letter and no other request is affected.
     async fn decode(
         &self,
+        decoder: &Arc<Decoder>,
         mut request: RawRequest,
         idempotency_key: Option<String>,
     ) -> Result<DecodedBatch, IngestError> {
-        self.inner.decoder.note_arrival(&mut request);
+        decoder.note_arrival(&mut request);
         if matches!(&self.inner.target, WriteTarget::Store(store) if store.retention_is_waiting()) {
             crate::notes::note_any_age(&mut request);
         }
         let (letter, inner) = (request.clone(), self.inner.clone());
-        let bytes = request.body.len();
-        let decode = move || inner.decode(request, idempotency_key);
+        let (bytes, own) = (request.body.len(), decoder.clone());
+        let decode = move || inner.decode(&own, request, idempotency_key);
         let decoded = if bytes <= IN_PLACE_BYTES_MAX {
             catch_unwind(AssertUnwindSafe(decode)).unwrap_or(Err(IngestError::Fault))
         } else {
@@ -387,7 +407,7 @@ impl Ingest {
         };
         if matches!(decoded, Err(IngestError::Fault)) {
             self.inner.metrics.dead_letters.inc();
-            if self.settings().policy.redaction.is_on() {
+            if decoder.settings.policy.redaction.is_on() {
                 tracing::error!(
                     "decoding a request failed: it cannot be redacted, so it is not kept"
                 );
@@ -454,10 +474,11 @@ impl IngestInner {
     /// Decodes a request, applies the policy, and prepares the records for the store.
     fn decode(
         &self,
+        decoder: &Decoder,
         mut request: RawRequest,
         idempotency_key: Option<String>,
     ) -> Result<DecodedBatch, IngestError> {
-        let Decoder { settings, ids, open_records, .. } = &self.decoder;
+        let Decoder { settings, ids, open_records, .. } = decoder;
         let DecodeResult {
             mut decoded,
             rejections,
@@ -466,9 +487,10 @@ impl IngestInner {
             open_rows,
             table_rows,
             continued,
+            formats,
             ..
-        } = self.decoder.decode(&request)?;
-        note_result(&mut request, &continued);
+        } = decoder.decode(&request)?;
+        note_result(&mut request, &continued, &formats);
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
         let policy = &settings.policy;

@@ -1,9 +1,12 @@
 //! Defines the settings of this crate, with their defaults and limits.
 
+use std::collections::BTreeMap;
+
 use needle_storage::Retention;
+use needle_storage::model::Tenant;
 use serde::{Deserialize, Serialize};
 
-use crate::line_formats::{LineFormat, LineFormats};
+use crate::line_formats::{LineFormat, StatedFormats};
 use crate::policy::StoragePolicy;
 
 /// The settings of ingest. Sizes are in bytes.
@@ -28,11 +31,14 @@ pub struct IngestSettings {
     /// Attribute keys that hold a request id, in order of preference. Case is ignored, and `-`, `_`
     /// and `.` are equal. A list in the file replaces the default one.
     pub request_id_keys: Vec<String>,
-    /// How the lines of a service are read: `service`, and any of `pattern`, `time_format`,
-    /// `first_line`, `time_key`, `level_key`, `message_key` and `service_key`. The first format
-    /// whose service matches is used. To try them, use `needle send --dry-run --config FILE`.
+    /// How the lines of a source are read, where needle has not learned it right. `needle formats`
+    /// prints what it has learned in this form. The first format whose `service` and `file` match
+    /// is used. A change of the file applies without a restart.
     /// Example: `[{ service = "billing", first_line = '^\d{8};' }]`.
     pub line_formats: Vec<LineFormat>,
+    /// The formats that the admins of each tenant have saved. They count before `line_formats`.
+    #[serde(skip)]
+    pub saved_formats: BTreeMap<Tenant, Vec<LineFormat>>,
     /// An additional prefix of OTLP paths, such as `/tenant/x`. Paths without it work too.
     pub path_prefix: String,
     /// The version that needle names to clients of Elasticsearch. Filebeat refuses one that is
@@ -64,6 +70,7 @@ impl Default for IngestSettings {
                 .map(|key| (*key).to_owned())
                 .collect(),
             line_formats: Vec::new(),
+            saved_formats: BTreeMap::new(),
             path_prefix: String::new(),
             elasticsearch_version: "9.99.0".to_owned(),
             metrics: MetricsPolicy::default(),
@@ -93,6 +100,12 @@ pub enum MetricsPolicy {
 const NESTING_MAX_MAX: usize = 40;
 
 impl IngestSettings {
+    /// The keys of request ids beside the default ones, for all sources.
+    pub fn added_id_keys(&self) -> impl Iterator<Item = &String> {
+        let usual = crate::ids::DEFAULT_REQUEST_ID_KEYS;
+        self.request_id_keys.iter().filter(move |key| !usual.contains(&key.as_str()))
+    }
+
     /// Checks the settings and returns what is wrong.
     pub fn check(&self) -> Result<(), String> {
         if self.record_bytes_max > self.request_bytes_max {
@@ -123,7 +136,7 @@ impl IngestSettings {
                 self.nesting_max
             ));
         }
-        LineFormats::compile(&self.line_formats)
+        StatedFormats::compile(&self.line_formats)
             .map_err(|error| format!("line_formats: {error}"))?;
         let prefix = self.path_prefix.as_str();
         let plain = |c: char| c.is_ascii_alphanumeric() || "/-._~".contains(c);

@@ -6,6 +6,7 @@ mod analysis;
 mod arguments;
 mod client;
 mod files;
+mod formats;
 pub(crate) mod fuzzing;
 mod help;
 mod login;
@@ -64,6 +65,7 @@ enum Command {
     Services(analysis::services::ServicesCommand),
     Top(analysis::services::top::TopCommand),
     Fields(search::fields::FieldsCommand),
+    Formats(formats::FormatsCommand),
     Export(Box<search::export::ExportCommand>),
     Patterns(analysis::patterns::PatternsCommand),
     Compare(analysis::compare::CompareCommand),
@@ -110,6 +112,7 @@ impl Command {
             Command::Alerts(command) => (command.files()?, Purpose::Ask),
             Command::Services(command) => (&command.question.files, Purpose::Ask),
             Command::Fields(command) => (&command.question.files, Purpose::Ask),
+            Command::Formats(command) => (&command.files, Purpose::Ask),
             Command::Export(command) => (&command.files, Purpose::Ask),
             Command::Patterns(command) => (&command.question.files, Purpose::Ask),
             Command::Compare(command) => (&command.question.files, Purpose::Ask),
@@ -199,6 +202,7 @@ fn run() -> anyhow::Result<ExitStatus> {
         Command::Services(command) => analysis::services::run(&command),
         Command::Top(command) => analysis::services::top::run(&command),
         Command::Fields(command) => search::fields::run(&command),
+        Command::Formats(command) => formats::run(&command),
         Command::Export(command) => search::export::run(&command),
         Command::Patterns(command) => analysis::patterns::run(&command),
         Command::Compare(command) => analysis::compare::run(&command),

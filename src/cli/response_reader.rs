@@ -54,6 +54,7 @@ main_fields! {
     needle_api::ErrorsAnswer: "groups",
     needle_api::FieldValuesAnswer: "values",
     needle_api::FieldsAnswer: "fields",
+    needle_api::FormatsAnswer: "sources",
     needle_api::GraphAnswer: "edges",
     needle_api::IdsAnswer: "ids",
     needle_api::ImportAnswer: "accepted",

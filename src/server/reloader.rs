@@ -22,7 +22,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const UNREAD_MAX: Duration = Duration::from_secs(10);
 
 /// The thread ends when this is dropped.
-pub(super) struct Reloader {
+pub(crate) struct Reloader {
     wanted: SyncSender<()>,
     rounds: watch::Receiver<Rounds>,
 }
@@ -39,7 +39,7 @@ struct Rounds {
 impl Reloader {
     /// Starts the thread. `round` learns whether a request waits for it, and returns whether it
     /// has succeeded.
-    pub(super) fn start(
+    pub(crate) fn start(
         name: &str,
         interval: Duration,
         round: impl Fn(bool) -> bool + Send + 'static,
@@ -65,7 +65,7 @@ impl Reloader {
     }
 
     /// Waits for a round that begins after this call. Returns whether it has succeeded in time.
-    pub(super) async fn reload(&self) -> bool {
+    pub(crate) async fn reload(&self) -> bool {
         let mut rounds = self.rounds.clone();
         let Rounds { ended, running_since, .. } = *rounds.borrow();
         let next = ended + 1 + u64::from(running_since.is_some());

@@ -25,7 +25,7 @@ static ALLOCATOR: PeakAlloc = PeakAlloc;
 /// A decoded request can use this many times the size of its body.
 const TIMES_MAX: usize = 4;
 /// Log lines can use this instead: a record keeps its line beside what is read of it.
-const TEXT_TIMES_MAX: usize = 6;
+const TEXT_TIMES_MAX: usize = 7;
 /// Bodies that contain almost only empty records can use this amount instead.
 const FREE_BYTES: usize = 64 << 20;
 /// The memory of empty columns, which any request can use.

@@ -27,6 +27,23 @@ fn logins(server: &Server) {
 }
 
 #[test]
+fn an_error_that_came_in_two_batches_is_deleted_whole() {
+    let server = Server::start();
+    for (stream, user) in [("a", 7), ("b", 8)] {
+        let path = format!("/api/v1/logs?service=shop&stream={stream}");
+        let first = format!("2026-12-01T10:00:00Z ERROR not paid user={user}\njava.lang.Error: no");
+        for lines in [&first, "\tat a.b(C.java:1)", "Caused by: a.GoneException: deadlock"] {
+            server.post(&path, "text/plain", lines).expect(200);
+        }
+    }
+    assert_eq!(server.search("*").len(), 6);
+    stdout_of(&server.cli(&["delete", "--query", "user:7", "--yes"]));
+    assert_eq!([server.search("*").len(), server.search("deadlock").len()], [3, 1]);
+    stdout_of(&server.cli(&["delete", "--query", "level:error", "--yes"]));
+    assert_eq!(server.search("*"), [] as [Value; 0]);
+}
+
+#[test]
 fn a_planted_text_is_in_no_answer_and_no_file_after_its_deletion() {
     let mut server = Server::start();
     planted::plant(&server.url());

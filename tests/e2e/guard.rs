@@ -225,6 +225,7 @@ fn another_website_cannot_change_anything_even_with_a_token() {
         ("POST", "/api/v1/admin/flush"),
         ("POST", "/api/v1/sql"),
         ("POST", "/api/v1/alerts/preview"),
+        ("PUT", "/api/v1/formats"),
         ("POST", "/mcp"),
         ("PUT", "/api/v1/boards/a"),
         ("DELETE", "/api/v1/saved-searches/a"),

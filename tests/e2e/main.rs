@@ -38,6 +38,7 @@ mod failures_in_public_data;
 mod files;
 mod folder_owner;
 mod follow;
+mod formats;
 mod found;
 mod grafana;
 mod guard;

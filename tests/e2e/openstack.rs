@@ -335,13 +335,15 @@ fn assert_receivers<'id>(server: &Server, ids: impl Iterator<Item = &'id String>
         for visit in nodes.iter().filter(|node| {
             node["service"].as_str().is_some_and(|service| addressees.contains(service))
         }) {
-            if !visits.insert(visit["logs"][0]["record_id"].to_string()) {
-                continue;
-            }
             let parent = nodes
                 .iter()
                 .find(|node| node["node_id"] == visit["parent_node_id"])
                 .unwrap_or_else(|| panic!("{id}: {visit}"));
+            // The request of an access line has sent the message, and lasts longer than its span.
+            let is_below_request = parent["span"].is_null() && parent["label"] != "logs only";
+            if is_below_request || !visits.insert(visit["logs"][0]["record_id"].to_string()) {
+                continue;
+            }
             right += usize::from(addressee(parent) == visit["service"].as_str());
             if visit["inferred"]["reason"]
                 .as_str()

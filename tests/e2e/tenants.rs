@@ -173,6 +173,7 @@ fn every_route_answers_a_reader_with_a_filter_as_if_there_were_no_other_records(
             "/api/v1/admin/retention",
             "/api/v1/cluster",
             "/api/v1/usage",
+            "/api/v1/formats",
             "/api/v1/alerts/rules/",
         ];
         caller(at, &["--scope=read", "--tenant=both", &filter], forbidden)
@@ -278,12 +279,14 @@ fn saves_a_rule(server: &Server, caller: &Caller) {
     poll("its alert", || caller.sees(server, "/api/v1/alerts")["alerts"].get(0).cloned());
 }
 
-/// Checks the preview of a rule, and the tools for assistants.
+/// Checks the previews of a rule and of a format, and the tools for assistants.
 fn alerts_and_assists_with_its_own(server: &Server, caller: &Caller) {
     let rule = json!({"name": "past", "query": "level:error | count() by service"});
     let body = json!({"rule": rule, "end": (START + 60_000_000_000).to_string()});
     let mut texts =
         vec![caller.fetch(server, "POST", "/api/v1/alerts/preview", Some(&body)).text()];
+    let format = json!({"service": "*", "settings": "[[ingest.line_formats]]\nservice = '*'"});
+    texts.push(caller.fetch(server, "POST", "/api/v1/formats/preview", Some(&format)).text());
     for (tool, arguments) in [
         ("search", json!({"since": "all"})),
         ("services", json!({"since": "all"})),
@@ -311,7 +314,8 @@ fn calls_every_route(server: &Server, caller: &Caller) -> BTreeMap<String, Strin
             | ("POST", "/api/v1/logs" | "/api/v1/sql" | "/api/v1/admin/flush")
             | ("POST", "/api/v1/alerts/preview" | "/mcp")
             | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
-            | ("PUT", "/api/v1/boards/{name}")
+            | ("PUT", "/api/v1/boards/{name}" | "/api/v1/formats")
+            | ("POST", "/api/v1/formats/preview")
             | ("DELETE", "/api/v1/records") => continue,
             // They need a provider or a session, and read no records.
             ("PUT", "/api/v1/session") | (_, "/api/v1/session/login") => continue,

@@ -122,7 +122,7 @@ const BY_REQUEST: [Convention; 36] = [
     Convention(Text("GET / 200 requestId: ", ""), Plain),
     Convention(Text("{\"inner\": \"x\", \"requestId\": \"", "\"}"), Upper),
     Convention(Text("correlation-id=\"", "\" done"), Plain),
-    Convention(Text("GET /index 200 0.003 x-request-id=", ""), Bare),
+    Convention(Text("GET /index 200 x-request-id=", ""), Bare),
     Convention(Text("handling (X-Correlation-ID: ", ") now"), Plain),
 ];
 

@@ -25,9 +25,9 @@ const HASHED: &str = "assets/";
 const COMPRESSED: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
 /// The first parts of the other routes of the UI (`ui/src/router.tsx`).
-const PAGES: [&str; 13] = [
+const PAGES: [&str; 14] = [
     "", "overview", "explore", "services", "errors", "boards", "live", "sql", "alerts", "status",
-    "setup", "login", "targets",
+    "setup", "login", "targets", "formats",
 ];
 /// The routes of the UI whose last part is any name or id, also one like `next.js`.
 const NAMED_PAGES: [&str; 4] = ["services/", "journey/", "boards/", "record/"];

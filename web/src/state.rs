@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use crate::boards::Boards;
 use crate::documents::{Documents, SaveError};
 use crate::error::ApiError;
+use crate::formats::LineFormats;
 use crate::identity::{Access, AuditEvent, Identity, Role};
 use crate::metrics::WebMetrics;
 use crate::middleware;
@@ -44,6 +45,7 @@ pub struct Web {
     pub(super) metrics: WebMetrics,
     /// Boards and saved searches.
     documents: Documents,
+    pub(crate) formats: Option<Arc<dyn LineFormats>>,
     ui_settings: Arc<UiSettings>,
     alerts: AlertStore,
     receivers: ReceiverNames,
@@ -111,6 +113,7 @@ impl Web {
             roles: Arc::default(),
             metrics: WebMetrics::default(),
             documents: Documents::default(),
+            formats: None,
             ui_settings: Arc::default(),
             alerts: AlertStore::default(),
             receivers: Arc::new(|_| Vec::new()),
@@ -159,6 +162,12 @@ impl Web {
     #[must_use]
     pub fn with_documents(self, store: Arc<dyn MetadataStore>) -> Web {
         Web { documents: Documents { store }, ..self }
+    }
+
+    /// Shows and changes the formats of log lines there.
+    #[must_use]
+    pub fn with_formats(self, formats: Arc<dyn LineFormats>) -> Web {
+        Web { formats: Some(formats), ..self }
     }
 
     /// Lets these roles own boards, saved searches and rules.

@@ -481,6 +481,16 @@ impl FoundIds {
         }
     }
 
+    /// Takes a request id that the format of a source names, unless a pattern has found it.
+    pub(crate) fn take_of_format(&mut self, id: &str) {
+        let is_known = self.requests.iter().any(|(.., known)| known.ends_with(id))
+            || !self.traces.is_empty()
+                && parse_trace(id).is_some_and(|id| self.traces.iter().any(|it| it.1 == id));
+        if !is_known {
+            self.request(IdSource::Record, UNLISTED - 3, id);
+        }
+    }
+
     /// Takes a request id of the record that this one continues.
     pub(crate) fn inherit(&mut self, id: &str) {
         self.request(IdSource::Record, 0, id);
@@ -536,6 +546,19 @@ impl FoundIds {
             }
         }
         RecordIds { trace_id, span_id, request_id, more_ids: spelled }
+    }
+}
+
+/// The id in a column of a text line, which may have a label such as `JID-` or `trace:`.
+pub(crate) fn without_label(column: &str) -> &str {
+    const ID_BYTES_MIN: usize = 16;
+    let is_label = |label: &str| {
+        label.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'_')
+            && !label.bytes().all(|byte| byte.is_ascii_hexdigit())
+    };
+    match column.split_once(['-', ':', '=']) {
+        Some((label, id)) if is_label(label) && id.len() >= ID_BYTES_MIN && !id.contains('-') => id,
+        _ => column,
     }
 }
 

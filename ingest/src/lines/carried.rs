@@ -3,21 +3,22 @@
 use std::borrow::Cow;
 
 use super::carrier::{self, Carrier};
-use super::entry::text_place;
+use super::entry::{Weight, text_place};
 use super::fields::Field;
 use super::input::{Framing, Inputs};
 use super::input_reader::InputReader;
+use super::key_choice::SourceKeys;
 use super::kind::Kind;
 use super::messages::Message;
 use super::records::Record;
 use super::sender::keep_stated_names;
 use super::shapes::Shape;
+use super::source_reading::SourceReading;
 use crate::decode::DecodeError;
-use crate::line_formats::CompiledFormat;
 
 /// The line within an object.
 pub(super) struct CarriedLine {
-    carrier: Carrier,
+    pub(super) carrier: Carrier,
     /// The place of its field.
     at: usize,
     /// The key of the input that gets it.
@@ -31,17 +32,21 @@ impl<'t> InputReader<'_, '_, 't> {
         carrier: Carrier,
         (fields, shape): (&[Field<'_>], Option<&Shape>),
         source: u64,
-        format: Option<&CompiledFormat>,
+        reading: &SourceReading,
     ) -> Option<CarriedLine> {
-        if format.is_some_and(|format| format.keys.message.is_some()) && carrier == Carrier::Unknown
-        {
+        let format = &reading.format;
+        let has_line_key = format.has_line_in(fields);
+        let is_own = carrier == Carrier::Unknown && !has_line_key;
+        if is_own && format.stated.message_key.is_some() {
             return None;
         }
-        let at = text_place(fields, shape.map(|shape| &*shape.candidates))?;
+        let named = (is_own || has_line_key).then_some(&reading.named_keys);
+        let listed = shape.map(|shape| &*shape.candidates);
+        let at = text_place(fields, SourceKeys { named, listed, ..SourceKeys::default() })?;
         let line = carrier::line_in(&fields[at])?;
         let key = || Inputs::key(self.input.key ^ source, fields);
-        let is_carried = carrier > Carrier::Unknown
-            || format.is_some_and(|format| format.matches(&line))
+        let is_carried = !is_own
+            || format.matches(&line)
             || self.times.begins_log_line(&line)
             // The further lines of a record come in objects like that of its first.
             || !self.carried.all.is_empty() && self.carried.has(key());
@@ -71,6 +76,7 @@ impl<'t> InputReader<'_, '_, 't> {
         let is_doubtful = !(is_of_container && carrier::has_stream(&fields))
             && (is_wrapped || carrier.is_doubtful(&fields, is_log_line, is_shipped));
         let pod = object.pod(self.input, &fields);
+        let reading = object.reading.clone();
         let mut message = self.message_within(object, carrier, is_doubtful);
         message.known_pod = pod.map(Box::new);
         message.is_part =
@@ -82,7 +88,9 @@ impl<'t> InputReader<'_, '_, 't> {
         // The object may be what the application wrote.
         outer.extend(keep_stated_names([&outer], &mut fields));
         let entry = &mut message.entry;
-        let weight = carrier.weight();
+        let named = reading.format.parts.line_key.as_ref().map(|_| &reading.named_keys);
+        let weight =
+            Weight { keys: SourceKeys { named, ..SourceKeys::default() }, ..carrier.weight() };
         let before = entry.grounds.time;
         self.times.within(entry.stamp(), || entry.take_envelope(fields, weight, self.times));
         // Two envelopes that agree are still no statement of the application.

@@ -11,6 +11,7 @@ use super::entry::{Weight, stated_level, take_text, text_place};
 use super::envelope;
 use super::evidence::Evidence;
 use super::fields::{Field, FieldValue};
+use super::key_choice::SourceKeys;
 use super::keys::{Role, role_of};
 use crate::timestamps::TimestampParser;
 
@@ -130,7 +131,7 @@ pub(super) fn has_level(fields: &[Field<'_>]) -> bool {
 
 /// The line among the fields of an object, and the place of its field.
 pub(super) fn line_of<'f>(fields: &'f [Field<'_>]) -> Option<(usize, Cow<'f, str>)> {
-    let at = text_place(fields, None)?;
+    let at = text_place(fields, SourceKeys::default())?;
     Some((at, line_in(&fields[at])?))
 }
 

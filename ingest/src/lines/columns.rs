@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::fields::Field;
+use super::key_words::{KeyWords, TIME_WORDS};
 use super::keys::{Role, role_of};
 use crate::severity::severity_of_word;
 
@@ -97,7 +98,7 @@ pub(super) fn csv<'t>(line: &'t str, next: &str) -> Option<Columns<'t>> {
                         && name.starts_with(|c: char| {
                             c.is_alphabetic() || matches!(c, '@' | '_' | '$')
                         })
-                        && !name.contains(['=', '{', '['])
+                        && !name.contains(['=', '{'])
             };
             // The last cell of the row may go on in the next line.
             let row = cells(next, separator).len();
@@ -107,7 +108,8 @@ pub(super) fn csv<'t>(line: &'t str, next: &str) -> Option<Columns<'t>> {
             let roles =
                 Vec::from_iter(names.iter().filter_map(|name| Some(role_of(&plain(name))?.role)));
             let is_log = roles.contains(&Role::Time) && roles.contains(&Role::Text);
-            let is_header = (is_log || names.len() > 2 && roles.len() > 1)
+            let has_roles = || roles.len() > 1 || has_telling_names(&names);
+            let is_header = (is_log || names.len() > 2 && has_roles())
                 && names.iter().all(is_name)
                 && (row == names.len() || is_open && row < names.len());
             is_header.then(|| Columns {
@@ -117,6 +119,13 @@ pub(super) fn csv<'t>(line: &'t str, next: &str) -> Option<Columns<'t>> {
             })
         },
     )
+}
+
+/// Whether the words of one name say that it is the time, and those of another give it a role too.
+fn has_telling_names(names: &[Cow<'_, str>]) -> bool {
+    let all = Vec::from_iter(names.iter().map(|name| KeyWords::of(name)));
+    let is_telling = |words: &&KeyWords| words.own().len() <= 3 && words.may_have_role();
+    all.iter().any(|words| words.is_only(&TIME_WORDS)) && all.iter().filter(is_telling).count() > 1
 }
 
 /// The columns of PostgreSQL's `csvlog`, whose files have no header (PostgreSQL, "Using CSV-Format

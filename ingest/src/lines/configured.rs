@@ -18,7 +18,7 @@ impl CompiledFormat {
     pub(super) fn read<'t>(&self, text: &'t str, times: &TimestampParser<'_>) -> Option<Entry<'t>> {
         let Some(pattern) = &self.pattern else {
             let (written, _) =
-                BrokenDownTime::parse_prefix(self.time_format.as_ref()?, text).ok()?;
+                BrokenDownTime::parse_prefix(self.parts.time_format.as_ref()?, text).ok()?;
             return Some(Entry { time: Some(time_of(&written, times)?), ..Entry::default() });
         };
         let first_line = text.split('\n').next().unwrap_or_default();
@@ -57,10 +57,33 @@ impl CompiledFormat {
         Some(entry)
     }
 
+    /// Whether an object has the key of an inner line.
+    pub(super) fn has_line_in(&self, fields: &[Field<'_>]) -> bool {
+        let mut keys = self.parts.line_key.iter().flat_map(|keys| &keys.0);
+        keys.any(|key| fields.iter().any(|field| field.key == *key))
+    }
+
+    /// The groups of the patterns for messages. Of equal names the first counts.
+    pub(super) fn fields_in_message(&self, message: &str) -> Vec<Field<'static>> {
+        let mut fields: Vec<Field<'static>> = Vec::new();
+        for pattern in &self.message_patterns {
+            let Some(groups) = pattern.captures(message) else { continue };
+            for name in pattern.capture_names().flatten() {
+                let value = groups
+                    .name(name)
+                    .filter(|it| !it.is_empty() && fields.iter().all(|it| it.key != name));
+                fields.extend(
+                    value.map(|it| Field::typed(name.to_owned(), it.as_str().to_owned().into())),
+                );
+            }
+        }
+        fields
+    }
+
     /// What follows the time at the start of a text.
     pub(super) fn behind_time<'t>(&self, text: &'t str) -> &'t str {
         let parse = |format| BrokenDownTime::parse_prefix(format, text).ok();
-        let end = self.time_format.as_ref().and_then(parse).map_or(0, |(_, end)| end);
+        let end = self.parts.time_format.as_ref().and_then(parse).map_or(0, |(_, end)| end);
         text.get(end..).unwrap_or(text).trim_start()
     }
 
@@ -70,16 +93,16 @@ impl CompiledFormat {
         fields: &[Field<'_>],
         times: &TimestampParser<'_>,
     ) -> Option<UnixNanos> {
-        self.time_format.as_ref()?;
-        let is_time = |field: &&Field<'_>| match &self.keys.time {
-            Some(key) => field.key == *key,
+        self.parts.time_format.as_ref()?;
+        let is_time = |field: &&Field<'_>| match &self.stated.time_key {
+            Some(keys) => keys.0.iter().any(|key| field.key == *key),
             None => role_of(&field.key).is_some_and(|key| key.role == Role::Time),
         };
         fields.iter().filter(is_time).find_map(|field| self.time(&field.value.to_text(), times))
     }
 
-    fn time(&self, text: &str, times: &TimestampParser<'_>) -> Option<UnixNanos> {
-        match &self.time_format {
+    pub(super) fn time(&self, text: &str, times: &TimestampParser<'_>) -> Option<UnixNanos> {
+        match &self.parts.time_format {
             Some(format) => time_of(&BrokenDownTime::parse(format, text.trim()).ok()?, times),
             None => times.of_text(text),
         }
@@ -103,7 +126,7 @@ fn time_of(written: &BrokenDownTime, times: &TimestampParser<'_>) -> Option<Unix
     times.of_text(&format!("{date}{:.9}{offset}", written.to_time().ok()?))
 }
 
-fn level_of(text: &str) -> Option<Level<'_>> {
+pub(super) fn level_of(text: &str) -> Option<Level<'_>> {
     match (text.as_bytes(), text.parse::<i64>()) {
         (_, Ok(number)) => Scale::of("level", number, |_| false).severity(number).map(Level::of),
         ([letter], _) => severity_of_letter(*letter).map(Level::of),

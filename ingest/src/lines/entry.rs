@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use needle_storage::model::colours::without_text_colours;
 use needle_storage::model::{ENVELOPE_SUFFIX, Severity, UnixNanos, Value, ValueKind};
+use needle_storage::predicate::duration_ns;
 
 use super::evidence::{Evidence, Grounds};
 use super::fields::{Field, FieldValue, rename_conflicts};
@@ -42,6 +43,13 @@ impl<'t> Level<'t> {
         Some(Level { severity: severity_of_word(word)?, text: Cow::Borrowed(word) })
     }
 
+    /// The same for the value of a key or column of levels. Only there is `http` one: winston has
+    /// it from npm.
+    pub(super) fn of_column(word: &'t str) -> Option<Level<'t>> {
+        let of_npm = || Level { severity: Severity::INFO, text: Cow::Borrowed(word) };
+        Level::of_word(word).or_else(|| (word == "http").then(of_npm))
+    }
+
     /// What is shown: the word, else the name of the severity.
     pub(crate) fn text(&self) -> &str {
         if self.text.is_empty() { self.severity.name() } else { &self.text }
@@ -64,7 +72,7 @@ impl Weight<'static> {
         time: Evidence::Stated,
         level: Evidence::Stated,
         service: Some(Evidence::Stated),
-        keys: SourceKeys { votes: None, named: None, listed: None, is_of_earlier_version: false },
+        keys: SourceKeys { named: None, listed: None, is_of_earlier_version: false },
     };
     /// Of an object that is a line: applications also use `time` for what a record is about.
     pub(super) const WITHIN: Weight<'static> = Weight { time: Evidence::Form, ..Weight::LINE };
@@ -86,8 +94,10 @@ impl<'t> Entry<'t> {
 
     /// Notes whether the zone of the time was assumed. Called after each part of a line is read.
     pub(super) fn note_zone(&mut self, times: &TimestampParser<'_>) {
-        self.grounds.is_zone_assumed |=
-            times.take_assumed().is_some_and(|it| self.time == Some(it));
+        if let Some(assumed) = times.take_assumed().filter(|it| self.time == Some(it.time)) {
+            self.grounds.is_zone_assumed = true;
+            self.grounds.clock = assumed.clock;
+        }
     }
 
     /// Offers all that `inner` says, and takes its text and its fields.
@@ -285,9 +295,8 @@ fn remove(fields: &mut Vec<Field<'_>>, places: [Option<usize>; 4]) {
     fields.retain(|_| !places.contains(&numbers.next()));
 }
 
-/// The place of the field that is the text of a record. `listed` are the candidates of its shape.
-pub(super) fn text_place(fields: &[Field<'_>], listed: Option<&[Candidate]>) -> Option<usize> {
-    let keys = SourceKeys { listed, ..SourceKeys::default() };
+/// The place of the field that is the text of a record.
+pub(super) fn text_place(fields: &[Field<'_>], keys: SourceKeys<'_>) -> Option<usize> {
     text_among(&candidates(fields, keys), fields)
 }
 
@@ -369,8 +378,13 @@ pub(super) fn stated_service<'f>(fields: &'f [Field<'_>]) -> Option<&'f str> {
     fields.iter().find_map(|field| {
         role_of(&field.key)
             .filter(|key| key.role == Role::Service && key.evidence == Evidence::Stated)
-            .and(field.value.as_str())
+            .and(field.value.as_str().filter(|name| is_service_name(name)))
     })
+}
+
+/// A number with a unit is no name. Heroku's router writes `service=433ms`.
+pub(super) fn is_service_name(text: &str) -> bool {
+    !text.starts_with(|c: char| c.is_ascii_digit()) || duration_ns(text).is_none()
 }
 
 /// The place of the first field whose key means the time.
@@ -448,7 +462,7 @@ fn of_value(value: &FieldValue<'_>, times: &TimestampParser<'_>) -> Option<UnixN
     // A smaller number is a duration or a count.
     const FROM: u64 = 100_000_000_000_000_000;
     match value {
-        FieldValue::Text(text) => times.of_text(text),
+        FieldValue::Text(text) => times.of_text(text.trim_matches('"')),
         FieldValue::Int(_) | FieldValue::Double(_) => {
             of_number(&value.to_text()).filter(|time| time.0 >= FROM)
         }
@@ -456,7 +470,7 @@ fn of_value(value: &FieldValue<'_>, times: &TimestampParser<'_>) -> Option<UnixN
     }
 }
 
-fn level_of<'t>(fields: &[Field<'t>], at: usize) -> Option<Level<'t>> {
+pub(super) fn level_of<'t>(fields: &[Field<'t>], at: usize) -> Option<Level<'t>> {
     let Field { key, value, .. } = &fields[at];
     let has = |key: &str| fields.iter().any(|field| field.key == key);
     let of_number = |number| Scale::of(key, number, has).severity(number).map(Level::of);
@@ -465,8 +479,8 @@ fn level_of<'t>(fields: &[Field<'t>], at: usize) -> Option<Level<'t>> {
         FieldValue::Double(number) if number.fract() == 0.0 => of_number(*number as i64),
         FieldValue::Text(text) => match text.trim().as_bytes() {
             [letter] if !letter.is_ascii_digit() => severity_of_letter(*letter).map(Level::of),
-            _ => severity_of_word(text)
-                .map(|severity| Level { severity, text: text.clone() })
+            _ => Level::of_column(text)
+                .map(|level| Level { severity: level.severity, text: text.clone() })
                 .or_else(|| of_number(text.trim().parse().ok()?)),
         },
         _ => None,
@@ -521,7 +535,8 @@ fn request_of(fields: &[Field<'_>]) -> Option<String> {
 /// `/var/log/shop.log` of Splunk.
 fn name_of<'t>(field: &Field<'t>, key: KeyRole) -> Option<Cow<'t, str>> {
     let FieldValue::Text(name) = &field.value else { return None };
-    let bare = Some(name.trim()).filter(|name| !name.is_empty() && *name != "-")?;
+    let bare =
+        Some(name.trim()).filter(|name| !matches!(*name, "" | "-") && is_service_name(name))?;
     if key.evidence == Evidence::Stated && bare.len() == name.len() {
         return Some(name.clone());
     }

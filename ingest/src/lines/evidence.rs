@@ -15,8 +15,8 @@ pub(crate) enum Evidence {
     Default,
     /// What one line seems to say: a level word at its start, the `name` of a logger.
     Guess,
-    /// What stands at its place in the settled form of the source. A head with both a time and a
-    /// level settles its own form.
+    /// What stands at its place in a layout of the source, or in a head with both a time and a
+    /// level.
     Form,
     /// What a container runtime, syslog or a collector put around the line.
     Envelope,
@@ -63,8 +63,10 @@ pub(super) struct Grounds {
     pub(super) does_envelope_yield: bool,
     /// Whether a shipper has stamped the line long after it was written.
     pub(super) is_stamped_late: bool,
-    /// Whether the time was read as UTC for want of a zone.
+    /// Whether nobody has stated the zone of the time.
     pub(super) is_zone_assumed: bool,
+    /// What the clock of such a time shows, as if that were UTC.
+    pub(super) clock: Option<UnixNanos>,
 }
 
 const SECOND_NS: i128 = 1_000_000_000;

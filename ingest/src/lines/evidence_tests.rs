@@ -539,7 +539,6 @@ fn a_request_is_replayed_with_the_line_formats_that_it_arrived_under() {
 #[test]
 fn a_line_format_that_cannot_work_is_refused_by_name() {
     for (settings, cause) in [
-        (billing(None, None, None), "it is empty"),
         (billing(Some("(?<a>"), None, None), "pattern is not a valid"),
         (billing(Some("(.*)"), None, None), "no named group"),
         (billing(Some("(?<message>.*)"), Some("%H"), None), "no group (?<time>"),

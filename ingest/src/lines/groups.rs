@@ -20,28 +20,6 @@ pub(super) fn is_logger(group: &str) -> bool {
         })
 }
 
-/// `nova.compute [req-7f3a... - - -] `: oslo.log writes the brackets only before the first line of
-/// a stack trace, so that most lines of a file may lack them.
-pub(super) fn begins_with_logger_and_ids(text: &str) -> bool {
-    text.split_once(' ').is_some_and(|(name, rest)| {
-        rest.strip_prefix('[').is_some_and(|group| {
-            is_logger(name) && group.split_once(']').is_some_and(|(ids, _)| is_ids(ids))
-        })
-    })
-}
-
-/// Whether one of the brackets at the start of a text has [`pairs`]. A logger may write them only
-/// in the lines of requests.
-pub(super) fn begins_with_pairs(mut text: &str) -> bool {
-    while let Some((group, rest)) = text.strip_prefix('[').and_then(|it| it.split_once(']')) {
-        if pairs(group).is_some() {
-            return true;
-        }
-        text = rest.trim_start_matches(' ');
-    }
-    false
-}
-
 /// `[trace_id=4bf9 span_id=00f0 resource.service.name=shop]`, as OpenTelemetry's Python package
 /// writes it.
 pub(super) fn pairs(group: &str) -> Option<impl Iterator<Item = (&str, &str)>> {

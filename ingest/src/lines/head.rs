@@ -3,8 +3,8 @@
 //!
 //! The head is read word by word. A word that says nothing alone (a number, a name, brackets)
 //! belongs to the head only if a time or a level comes behind it, or the separator that ends a
-//! logger's name. What is left is the text. Where the source has a settled form, the head ends
-//! where that form ends.
+//! logger's name. What is left is the text. These general rules read the lines that fit no
+//! layout of their source, and show the learner where to look.
 
 use std::borrow::Cow;
 
@@ -13,8 +13,8 @@ use needle_storage::model::Severity;
 use super::entry::Level;
 use super::fields::{Field, FieldValue};
 use super::groups::{self, has_capital_within, is_about, is_ids, place_of};
+use super::head_shape::{Shape, Token};
 use super::keys;
-use super::settled::{HeadForm, Shape, Token};
 use crate::severity::{severity_of_letter, severity_of_word};
 use crate::timestamps::TimestampParser;
 
@@ -33,7 +33,11 @@ pub(super) struct Head<'t> {
     pub(super) time: Option<&'t str>,
     pub(super) level: Option<Level<'t>>,
     pub(super) service: Option<&'t str>,
+    /// The column that a layout names as a request id.
+    pub(super) id: Option<&'t str>,
     pub(super) fields: Vec<Field<'t>>,
+    /// Whether a layout of its source has read it.
+    pub(super) is_of_layout: bool,
     /// Where the word of the level begins and ends.
     pub(super) level_at: (usize, usize),
     /// The kinds of its words, in order.
@@ -77,7 +81,8 @@ struct Scanner<'t, 'r> {
     at: usize,
     /// `None` if no time is looked for.
     times: Option<&'r TimestampParser<'r>>,
-    form: &'r HeadForm,
+    /// Whether the records of the source begin with a time and a level.
+    is_of_logger: bool,
     /// Whether the time is a number since 1970 that does not begin the line.
     is_time_a_number: bool,
     head: Head<'t>,
@@ -88,18 +93,31 @@ struct Scanner<'t, 'r> {
 }
 
 /// Reads the head of a line. Without a time and a level there is none.
-pub(super) fn read<'t>(text: &'t str, form: &HeadForm, times: &TimestampParser<'_>) -> Head<'t> {
-    let head = scan(text, form, Some(times));
-    let is_time_settled = || form.has_time_as(&head.shape) && head.end < text.len();
-    if head.is_time_doubtful && !is_time_settled() { scan(text, form, None) } else { head }
+pub(super) fn read<'t>(text: &'t str, is_of_logger: bool, times: &TimestampParser<'_>) -> Head<'t> {
+    let head = scan(text, is_of_logger, Some(times));
+    if head.is_time_doubtful { scan(text, is_of_logger, None) } else { head }
 }
 
 /// What the line alone suggests, even with a doubtful time.
 pub(super) fn guess<'t>(text: &'t str, times: &TimestampParser<'_>) -> Head<'t> {
-    scan(text, &HeadForm::default(), Some(times))
+    scan(text, false, Some(times))
 }
 
-impl Head<'_> {
+impl<'t> Head<'t> {
+    /// Takes a pair that is a word of the head, or stands in its brackets.
+    pub(super) fn add_pair(&mut self, (key, value): (&'t str, &'t str), is_word: bool) {
+        let key = match key {
+            "pid" if is_word => "process.pid",
+            "tid" | "thread" if is_word => "thread.name",
+            key => key,
+        };
+        if !is_word && key.ends_with("service.name") {
+            self.service = self.service.or(Some(value));
+        } else if is_word || !is_ids(value) {
+            self.fields.push(Field::typed(key, Cow::Borrowed(value)));
+        }
+    }
+
     /// Whether its level stands in the same column as this one, on the left or on the right.
     pub(super) fn is_aligned_with(&self, (start, end): (usize, usize)) -> bool {
         end > 0 && self.level_at.1 > 0 && (self.level_at.0 == start || self.level_at.1 == end)
@@ -111,12 +129,12 @@ impl Head<'_> {
     }
 }
 
-fn scan<'t>(text: &'t str, form: &HeadForm, times: Option<&TimestampParser<'_>>) -> Head<'t> {
+fn scan<'t>(text: &'t str, is_of_logger: bool, times: Option<&TimestampParser<'_>>) -> Head<'t> {
     let mut scanner = Scanner {
         text,
         at: groups::chromium_processes(text),
         times,
-        form,
+        is_of_logger,
         is_time_a_number: false,
         head: Head::default(),
         open: Vec::new(),
@@ -145,9 +163,6 @@ impl<'t> Scanner<'t, '_> {
         if self.at == self.text.len() {
             return false;
         }
-        if self.is_at_end_of_form() {
-            return self.ids();
-        }
         if self.time() || self.level() {
             return true;
         }
@@ -157,26 +172,6 @@ impl<'t> Scanner<'t, '_> {
             b'0'..=b'9' if !is_complete || self.byte(0) != 0 => self.number() || self.name(),
             _ => self.name(),
         }
-    }
-
-    fn is_at_end_of_form(&self) -> bool {
-        self.head.level.is_some()
-            && self.open.is_empty()
-            && self.form.ends_with(&self.head.shape)
-            // `INFO[0012]`
-            && !(self.at == self.head.end && self.byte(0) == b'[')
-            && !groups::begins_with_logger_and_ids(self.rest())
-            && !groups::begins_with_pairs(self.rest())
-    }
-
-    /// Brackets with ids, which only the lines of requests have.
-    fn ids(&mut self) -> bool {
-        let rest = &self.rest()[..self.rest().floor_char_boundary(IDS_BYTES_MAX)];
-        let group = rest.strip_prefix('[').and_then(|rest| rest.split_once(']'));
-        let Some((ids, _)) = group.filter(|(group, _)| is_ids(group)) else { return false };
-        self.at += ids.len() + 2;
-        self.head.end = self.at;
-        true
     }
 
     /// What stands between words; an opening bracket only where a time or a level follows it.
@@ -221,9 +216,7 @@ impl<'t> Scanner<'t, '_> {
 
     fn time(&mut self) -> bool {
         let opening = usize::from(matches!(self.byte(0), b'[' | b'(' | b'<' | b'"' | b'\''));
-        if self.head.time.is_some()
-            || self.head.level.is_some() && self.form.lacks_time_behind(&self.head.shape)
-        {
+        if self.head.time.is_some() {
             return false;
         }
         let Some(text) = self.text.get(self.at + opening..) else { return false };
@@ -238,7 +231,7 @@ impl<'t> Scanner<'t, '_> {
         // `# Time: ...` of MySQL's slow log. Among the heads of a logger it is a header in a dump.
         let is_label = matches!(self.open[..], [Word::Name(name)] if keys::is_time_label(name))
             && self.text[..self.at].ends_with(": ")
-            && !self.form.is_complete();
+            && !self.is_of_logger;
         self.head.is_time_doubtful =
             is_number && opening == 0 || !is_label && self.open.iter().any(is_word);
         self.at += opening + end;
@@ -327,7 +320,8 @@ impl<'t> Scanner<'t, '_> {
                 && after[1..].starts_with(|c: char| c.is_ascii_uppercase())
             || after.starts_with([' ', '|'])
                 && matches!(self.open.last(), Some(Word::Number(_)))
-                && !self.is_redis()
+                // `812:C` is a process of Redis and its role.
+                && !self.text[..self.at].ends_with(':')
             // Older ones: `I NETWORK  [listener] ...`
             || self.head.time.is_some() && groups::is_component(after)
             // MongoDB: `I  NETWORK  [listener] ...`
@@ -555,19 +549,11 @@ impl<'t> Scanner<'t, '_> {
         let is_logger = is_ended && (is_telling || is_column || self.open.len() > 1 || !has_colon)
             || after.starts_with(" [") && name.contains('.') && !has_colon
             // Tomcat: `SEVERE [main] org.apache.Catalina.start Server ...`
-            || after.starts_with(' ') && name.matches('.').count() > 1 && matches!(self.open.first(), Some(Word::Group(_)))
-            || is_ended && self.is_open_in_form();
+            || after.starts_with(' ') && name.matches('.').count() > 1 && matches!(self.open.first(), Some(Word::Group(_)));
         if is_logger {
             self.commit();
         }
         is_logger && (is_column || after.starts_with(" [") || is_place)
-    }
-
-    /// Whether the settled form has the open words at this place.
-    fn is_open_in_form(&self) -> bool {
-        let mut shape = self.head.shape;
-        self.open.iter().filter_map(Word::token).for_each(|token| shape.push(token));
-        self.form.begins_with(&shape)
     }
 
     /// The length of the name at this place, with the colons behind it.
@@ -664,14 +650,7 @@ impl<'t> Scanner<'t, '_> {
                     self.head.fields.push(Field::typed("process.pid", Cow::Borrowed(number)));
                 }
                 Word::Name(name) => match name.split_once('=') {
-                    Some((key, value)) if !key.is_empty() => {
-                        let key = match key {
-                            "pid" => "process.pid",
-                            "tid" | "thread" => "thread.name",
-                            key => key,
-                        };
-                        self.head.fields.push(Field::typed(key, Cow::Borrowed(value)));
-                    }
+                    Some(pair) if !pair.0.is_empty() => self.head.add_pair(pair, true),
                     _ if name.starts_with('#') => self
                         .head
                         .fields
@@ -698,14 +677,7 @@ impl<'t> Scanner<'t, '_> {
     fn group_fields(&mut self, group: &'t str) {
         // `[pid 77:tid 88]`, `[client 203.0.113.9:1234]`
         if let Some(pairs) = groups::pairs(group) {
-            for (key, value) in pairs {
-                if key.ends_with("service.name") {
-                    self.head.service = self.head.service.or(Some(value));
-                } else if !is_ids(value) {
-                    self.head.fields.push(Field::typed(key, Cow::Borrowed(value)));
-                }
-            }
-            return;
+            return pairs.for_each(|pair| self.head.add_pair(pair, false));
         }
         let (name, value) = group.split_once([' ', '=']).unwrap_or(("", group));
         let field = match name {
@@ -763,10 +735,9 @@ impl<'t> Scanner<'t, '_> {
         let is_fatal = self.head.level.as_ref().is_some_and(|level| level.text == "Fatal");
         let text = text.strip_prefix("error:").filter(|_| is_fatal).unwrap_or(text);
         let mut text = text.trim_start();
-        let is_ended = self.form.ends_with(&self.head.shape);
         if let Some(begin) = groups::end_of_spring(text) {
             text = &text[begin..];
-        } else if let Some((fields, begin)) = groups::process(text).filter(|_| !is_ended) {
+        } else if let Some((fields, begin)) = groups::process(text) {
             self.head.shape.push(Token::Process);
             for field in fields {
                 if let FieldValue::Text(Cow::Borrowed(name)) = field.value

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use needle_storage::model::UnixNanos;
 
-use super::opening::SOURCE_HASHER;
+use super::unordered::SOURCE_HASHER;
 use crate::ids::RecordIds;
 
 /// What the records of a request have shown so far.

@@ -14,9 +14,8 @@ use super::envelope;
 use super::fields::Field;
 use super::kind::Kind;
 use super::messages::Message;
-use super::opening::SOURCE_HASHER;
 use super::parts::goes_on;
-use super::unordered::hash_fields;
+use super::unordered::{SOURCE_HASHER, hash_fields};
 use crate::timestamps::TimestampParser;
 
 /// What separates the lines of an input.

@@ -1,8 +1,9 @@
-//! Makes records of the pieces of an input: settles the form of each source, and reads each line.
+//! Makes records of the pieces of an input, each by the format of its source.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::{HashMap, VecDeque};
+use std::rc::Rc;
 
 use needle_storage::model::{Severity, UnixNanos};
 
@@ -13,23 +14,24 @@ use super::evidence::Evidence;
 use super::fields::{Field, bytes_of, to_json};
 use super::input::{Framing, Input, Inputs};
 use super::join::{self, RepeatedHead, Stage, Tail};
+use super::json::{Object, object};
+use super::keys::Role;
 use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
-use super::opening::{BARE_SOURCE, Opened};
+use super::opening::{self, BARE_SOURCE, Opened};
 use super::piece::{Content, Line, Lines, Piece, ReadFields};
 use super::reader::LineReader;
-use super::records::Record;
-use super::settled::{SourceForm, Token};
-use super::shapes::{SHAPES, ShapeTree};
+use super::records::{FirstLine, Record};
+use super::service_keys::UNKNOWN_SERVICE;
+use super::shapes::{SHAPES, Shape, ShapeTree};
+use super::source_reading::{SourceQuery, SourceReading};
 use super::splitter::Splitter;
 use super::text::{Parsed, TextReader};
-use super::votes::Votes;
 use crate::boundaries::Doubt;
-use crate::decode::{DecodeBudget, DecodeError};
-use crate::line_formats::{CompiledFormat, LineFormats};
+use crate::decode::DecodeError;
 use crate::timestamps::TimestampParser;
 
-/// So many pieces vote before the first of them is read.
-const WINDOW_PIECES: usize = 256;
+/// The keys under which shippers name the file of a line.
+const PATH_KEYS: [&str; 3] = ["log.file.path", "filename", "log.file.name"];
 /// Of interleaved sources so many records wait for lines that may still belong to them.
 const OPEN_MAX: usize = 256;
 /// So many objects around a line are taken off.
@@ -42,14 +44,21 @@ pub(super) fn read(
     depth: usize,
 ) -> Result<(), DecodeError> {
     let times = request.times.clone().with_lines(&input.text);
-    let formats = request.formats.clone();
-    let service = input.messages[0].entry.service.as_deref().or(request.default_service);
+    let first = &input.messages[0].entry;
+    let service = first.service.as_deref().or(request.default_service);
     let shapes = SHAPES.of_service(service);
+    let of_shipper = first.fields.iter().find(|field| PATH_KEYS.contains(&&*field.key));
+    let path = of_shipper.and_then(|field| field.value.as_str()).or(request.options.path);
+    let service = service.unwrap_or(UNKNOWN_SERVICE);
+    let is_named_within = first.grounds.service >= Evidence::Envelope || request.options.is_of_pod;
+    let query = SourceQuery { service, outer: service, path, is_named_within };
+    let own = if request.options.is_raw { Rc::default() } else { request.sources.get(query) };
     let mut reader = InputReader {
         request,
         input,
         depth,
-        formats: &formats,
+        query,
+        own: &own,
         times: &times,
         sources: vec![Source::default()],
         places: HashMap::default(),
@@ -61,7 +70,7 @@ pub(super) fn read(
     if reader.request.options.is_raw {
         reader.read_raw()?;
     } else {
-        reader.read(&shapes)?;
+        times.in_format(&own.format, || reader.read(&shapes))?;
     }
     let InputReader { request, waiting, carried, .. } = reader;
     for record in waiting {
@@ -74,7 +83,9 @@ pub(super) struct InputReader<'r, 'd, 't> {
     pub(super) request: &'r mut LineReader<'d>,
     pub(super) input: &'t Input<'t>,
     depth: usize,
-    formats: &'t LineFormats,
+    /// The source of the lines that name no other service, and how it is read.
+    query: SourceQuery<'t>,
+    own: &'t Rc<SourceReading>,
     pub(super) times: &'t TimestampParser<'t>,
     /// The first is that of lines without an envelope.
     pub(super) sources: Vec<Source>,
@@ -93,12 +104,6 @@ pub(super) struct InputReader<'r, 'd, 't> {
 /// The lines of one process or stream.
 #[derive(Debug, Default)]
 pub(super) struct Source {
-    pub(super) form: SourceForm,
-    votes: Votes,
-    /// Whether lines have voted since the form was settled.
-    has_new_votes: bool,
-    /// By how much the heads that do not fit the form outweigh those that do.
-    misses: usize,
     last_access: usize,
     /// Tells it from the other sources of its input.
     pub(super) key: u64,
@@ -116,6 +121,7 @@ pub(super) struct Around<'t> {
     /// What the request and the envelopes say.
     pub(super) entry: Entry<'t>,
     pub(super) opened: Opened,
+    pub(super) reading: Rc<SourceReading>,
 }
 
 /// What becomes of a line.
@@ -133,7 +139,8 @@ impl<'t> InputReader<'_, '_, 't> {
             self.count("", "raw")?;
             let start = text.as_ptr().addr() - input.text.as_ptr().addr();
             let lines = Lines::of(Line::at(number, start, start + text.len()));
-            let mut record = Record::new(input.message(number).entry.borrowed(), lines, input);
+            let mut record =
+                Record::new(input.message(number).entry.borrowed(), lines, input, self.own.clone());
             record.entry.set_text(text);
             self.request.append(input, record);
         }
@@ -142,35 +149,20 @@ impl<'t> InputReader<'_, '_, 't> {
 
     fn read(&mut self, shapes: &'t ShapeTree) -> Result<(), DecodeError> {
         let input = self.input;
-        let format = self.format_of(input.messages[0].entry.service.as_deref());
+        let own = self.own;
         let is_late =
-            !self.times.is_of_earlier_version && is_backlog(input, &mut self.texts(0, format));
+            !self.times.is_of_earlier_version && is_backlog(input, &mut self.texts(0, own));
         if is_late && let Some(last) = input.messages.iter().filter_map(|it| it.entry.time).max() {
             self.times.note_end(last);
         }
 
-        let mut splitter = Splitter::new(input, self.times, format, shapes, is_late);
+        let mut splitter = Splitter::new(input, self.times, &own.format, shapes, is_late);
         splitter.splits_lists = input.framing == Framing::Body || !self.times.is_of_earlier_version;
         splitter.finds_tables = self.request.review.as_ref().is_none_or(|it| it.plan.finds_tables);
 
-        // The pieces of a window vote on the form of their source before they are read.
         let mut has_more = true;
-        let mut has_only_objects = true;
-        let mut window = 0;
         while has_more {
-            let waiting = splitter.pieces.len();
             has_more = splitter.advance(&mut self.request.budget)?;
-            let new = &splitter.pieces[waiting..];
-            window += new.len();
-            has_only_objects &= new.iter().all(Piece::is_bare_object);
-            // Objects whose keys are settled need not wait, and so reuse the same memory.
-            let is_settled = has_only_objects && self.sources[0].form.keys.is_complete();
-            if window >= WINDOW_PIECES {
-                window = 0;
-            } else if has_more && !is_settled {
-                continue;
-            }
-            self.settle(&splitter.pieces);
             splitter.pieces.drain(..).try_for_each(|piece| self.piece(piece))?;
         }
         Ok(())
@@ -178,10 +170,11 @@ impl<'t> InputReader<'_, '_, 't> {
 
     fn piece(&mut self, piece: Piece<'t>) -> Result<(), DecodeError> {
         let Piece { lines, entry, opened, content } = piece;
-        let around = Around { source: self.source(opened.source), lines, entry, opened };
+        let reading = self.reading_of(entry.service.as_deref(), None);
+        let around = Around { source: self.source(opened.source), lines, entry, opened, reading };
         self.review_envelope(&around);
         match content {
-            Content::Text(text) => self.line(around, text),
+            Content::Text(text) => self.prefixed_line(around, text),
             Content::Fields(read) => self.fields(around, read),
             Content::Refused(reason) => {
                 self.count_row()?;
@@ -209,53 +202,6 @@ impl<'t> InputReader<'_, '_, 't> {
         })
     }
 
-    /// Settles the form of each source that has none, or whose lines do not fit the one it has.
-    fn settle(&mut self, pieces: &[Piece<'_>]) {
-        /// So many heads of another form start a new vote.
-        const MISSES_MAX: usize = 16;
-
-        let mut voted = Vec::new();
-        for piece in pieces {
-            let at = self.source(piece.opened.source);
-            let source = &mut self.sources[at];
-            let text = match &piece.content {
-                Content::Text(text) => text,
-                Content::Fields(read) => {
-                    source.form.keys.add(&read.fields);
-                    continue;
-                }
-                _ => continue,
-            };
-
-            // Another logger has taken over the source.
-            if source.misses > MISSES_MAX {
-                source.votes = Votes::default();
-                source.misses = 0;
-            }
-
-            // Only a line that may begin a record votes.
-            if source.votes.is_open()
-                && !text.is_empty()
-                && (!join::continues(Tail::default(), text) || join::is_padded(text))
-            {
-                let mut budget = DecodeBudget::new(&self.request.decoder.settings, text.len());
-                source.votes.add(text, self.times, &mut budget);
-                source.form.keys.add_pairs(text);
-                if !source.has_new_votes {
-                    source.has_new_votes = true;
-                    voted.push(at);
-                }
-            }
-        }
-
-        // The votes of a source are counted once for all pieces.
-        for at in voted {
-            let source = &mut self.sources[at];
-            source.form = source.votes.form(std::mem::take(&mut source.form.keys));
-            source.has_new_votes = false;
-        }
-    }
-
     /// Counts a record that begins.
     fn count(&mut self, envelope: &'static str, form: &'static str) -> Result<(), DecodeError> {
         let forms = &mut self.request.forms;
@@ -278,23 +224,38 @@ impl<'t> InputReader<'_, '_, 't> {
         }
     }
 
-    fn format_of(&self, service: Option<&str>) -> Option<&'t CompiledFormat> {
-        self.formats.of(service.or(self.request.default_service))
+    /// How the lines with the service of an envelope are read, or with that of a key within it.
+    fn reading_of(&mut self, outer: Option<&str>, inner: Option<&str>) -> Rc<SourceReading> {
+        let outer = outer.unwrap_or(self.query.service);
+        let service = inner.unwrap_or(outer);
+        if service == self.query.service || self.request.sources.is_full() {
+            return self.own.clone();
+        }
+        self.request.sources.get(SourceQuery {
+            service,
+            outer,
+            is_named_within: true,
+            ..self.query
+        })
     }
 
-    pub(super) fn texts(
-        &mut self,
+    pub(super) fn texts<'s>(
+        &'s mut self,
         source: usize,
-        format: Option<&'t CompiledFormat>,
-    ) -> TextReader<'_> {
-        let Source { form, last_access, .. } = &mut self.sources[source];
+        reading: &'s SourceReading,
+    ) -> TextReader<'s> {
+        let last_access = &mut self.sources[source].last_access;
         TextReader {
             times: self.times,
             budget: &mut self.request.budget,
-            form,
-            format,
+            source: reading,
             last_access,
         }
+    }
+
+    /// The fields of the message and of the envelopes around a piece.
+    fn fields_around<'a>(&self, around: &'a Around<'t>) -> [&'a [Field<'t>]; 2] {
+        [&self.input.message(around.lines.first.number).entry.fields, &around.entry.fields]
     }
 
     /// The record of a source to which lines can still be joined.
@@ -313,6 +274,7 @@ impl<'t> InputReader<'_, '_, 't> {
     /// Adds the next record of a source, and appends those that are complete.
     fn begin(&mut self, source: usize, mut record: Record<'t>) {
         self.close(source);
+        record.is_in_zone = record.reading.format.zone.is_some() || self.own.format.zone.is_some();
         record.source = self.key_among_requests(source);
         self.sources[source].record = Some(self.first_waiting + self.waiting.len());
         self.sources[source].has_text |= !record.is_empty_line();
@@ -325,25 +287,43 @@ impl<'t> InputReader<'_, '_, 't> {
     }
 
     /// Reads an object or a row.
-    fn fields(&mut self, around: Around<'t>, read: ReadFields<'t>) -> Result<(), DecodeError> {
+    fn fields(&mut self, mut around: Around<'t>, read: ReadFields<'t>) -> Result<(), DecodeError> {
         let ReadFields { fields, form, shape } = read;
-        let format = self.format_of_fields(&around.entry, &fields);
-        if self.is_dumped(&around, &fields, format) && self.takes_object(&around, format) {
+        if self.is_dumped(&around, &fields) && self.takes_object(&around) {
             return self.join_object(around);
         }
+        // The format of the sender counts if it names the key of the service.
+        let is_fixed = around.reading.format.stated.service_key.is_some();
+        if let Some(named) = named_service(&fields, shape).filter(|_| !is_fixed) {
+            around.reading = self.reading_of(around.entry.service.as_deref(), Some(named));
+        }
 
-        let Around { source, lines, entry, opened } = around;
+        // The line within the object of a shipper is read later, with the others of its source.
+        let reading = around.reading.clone();
+        let of_format = || reading.format.has_line_in(&fields).then_some(Carrier::Unknown);
+        let carrier = Carrier::of(&fields).or_else(of_format).filter(|_| self.depth < CARRIERS_MAX);
+        let source = around.opened.source;
+        let carried =
+            carrier.and_then(|it| self.carried_line(it, (&fields, shape), source, &reading));
+        let outer = self.fields_around(&around);
+        if carried.as_ref().is_none_or(|it| it.carrier == Carrier::Unknown)
+            && (reading.wants_keys([outer[0], &fields]) | reading.wants_any_line())
+        {
+            reading.sample_fields(
+                outer,
+                (&fields, carried.is_some()),
+                around.entry.sender().is_some(),
+            );
+        }
+
+        let Around { source, lines, entry, opened, .. } = around;
         let is_member = lines.first.start == lines.first.end;
         let member = is_member.then(|| to_json(&fields));
         if is_member {
             self.request.budget.rows(usize::from(self.input.framing == Framing::Messages))?;
         }
 
-        // The line within the object of a shipper is read later, with the others of its source.
-        let carrier = Carrier::of(&fields).filter(|_| self.depth < CARRIERS_MAX);
-        let carried =
-            carrier.and_then(|it| self.carried_line(it, (&fields, shape), opened.source, format));
-        let mut record = Record::new(entry, lines, self.input);
+        let mut record = Record::new(entry, lines, self.input, reading.clone());
         record.is_object = true;
         record.member = member;
         if let Some(carried) = carried {
@@ -357,10 +337,15 @@ impl<'t> InputReader<'_, '_, 't> {
             record.bytes = bytes_of(&fields);
         }
         let times = self.times;
-        let entry = &mut record.entry;
-        let stamp = entry.stamp();
-        times.within(stamp, || self.texts(source, format).take_object(fields, shape, entry));
-        self.finish_entry(source, entry, stamp, opened.inner > 0);
+        let stamp = record.entry.stamp();
+        times.in_format(&reading.format, || {
+            times.within(stamp, || {
+                self.texts(source, &reading).take_object(fields, shape, &mut record.entry);
+                record.take_named_fields(times, self.query.service);
+            });
+        });
+        self.finish_entry(source, &mut record, (stamp, opened), opened.inner > 0);
+        let entry = &record.entry;
         let is_routine = entry.level.as_ref().is_some_and(|level| level.severity < Severity::WARN)
             && entry.grounds.level == Evidence::Stated;
         if is_routine && let Some(open) = &mut record.open {
@@ -371,24 +356,49 @@ impl<'t> InputReader<'_, '_, 't> {
     }
 
     /// Whether its envelope lets an object join the open record.
-    fn takes_object(&mut self, around: &Around<'t>, format: Option<&CompiledFormat>) -> bool {
+    fn takes_object(&mut self, around: &Around<'t>) -> bool {
         let stamp = self.open(around.source).and_then(|record| record.open?.time);
-        format.is_some_and(|format| format.first_line.is_some())
+        around.reading.format.first_line.is_some()
             || self.may_follow(around, "", Tail::default(), stamp)
             || !self.review_boundary(around, true, Doubt::Strong)
     }
 
-    /// The format of the sender if it names the key of the service, else that of the service.
-    fn format_of_fields(
-        &self,
-        entry: &Entry<'_>,
-        fields: &[Field<'_>],
-    ) -> Option<&'t CompiledFormat> {
-        let own = self.format_of(entry.service.as_deref());
-        if self.formats.is_empty() || own.is_some_and(|format| format.keys.service.is_some()) {
-            return own;
+    /// Takes the prefix of its source off a line of text, and reads the rest.
+    fn prefixed_line(
+        &mut self,
+        mut around: Around<'t>,
+        text: Cow<'t, str>,
+    ) -> Result<(), DecodeError> {
+        let (times, reading) = (self.times, around.reading.clone());
+        if reading.wants_any_line() && !text.is_empty() {
+            reading.sample_text(
+                self.fields_around(&around),
+                &text,
+                around.entry.sender().is_some(),
+            );
         }
-        entry::stated_service(fields).and_then(|named| self.formats.of(Some(named))).or(own)
+        times.in_format(&reading.format, || {
+            let (Cow::Borrowed(line), Some(prefix)) = (&text, &reading.format.prefix) else {
+                return self.line(around, text);
+            };
+            let Some((head, inner)) =
+                prefix.strip(line, times).filter(|_| !reading.format.matches(line))
+            else {
+                return self.line(around, text);
+            };
+            let length = line.len() - inner.len();
+            around.opened =
+                opening::open_prefix(around.opened, (head, length), &mut around.entry, times);
+            around.lines.first.inner += length;
+            around.source = self.source(around.opened.source);
+            if inner.starts_with('{')
+                && let Object::Read(fields, end) = object(inner, &mut self.request.budget)?
+                && inner[end..].trim().is_empty()
+            {
+                return self.fields(around, ReadFields::of_json(fields, None));
+            }
+            self.line(around, inner.into())
+        })
     }
 
     /// Reads a line of text.
@@ -399,45 +409,52 @@ impl<'t> InputReader<'_, '_, 't> {
 
         if let Some(earlier) = self.earlier_part(&around, &text) {
             self.count(around.opened.name, "text")?;
-            let mut record = Record::new(around.entry, around.lines, self.input);
+            let mut record = Record::new(around.entry, around.lines, self.input, around.reading);
             record.continue_from(earlier, text);
             self.begin(around.source, record);
             return Ok(());
         }
 
         // A text of several parts does not outlive this call, so its entry is copied.
-        let format = self.format_of(around.entry.service.as_deref());
         let times = self.times;
         let stamp = around.entry.stamp();
         let mut entry = around.entry.without_fields();
         let read = times.within(stamp, || match &text {
-            Cow::Borrowed(text) => self.text(&around, text, format, &mut entry),
+            Cow::Borrowed(text) => self.text(&around, text, &mut entry),
             Cow::Owned(text) => {
                 let mut within = around.entry.without_fields();
-                let read = self.text(&around, text, format, &mut within);
+                let read = self.text(&around, text, &mut within);
                 entry.replace_by(within);
                 read
             }
         })?;
-        let Some((open, head_bytes)) = read else { return Ok(()) };
-        self.finish_entry(around.source, &mut entry, stamp, true);
-        let record = Record::new(around.entry, around.lines, self.input);
-        self.begin(around.source, Record { entry, head_bytes, open: Some(open), ..record });
+        let Some((open, first)) = read else { return Ok(()) };
+        let (reading, outer) = (&around.reading, self.fields_around(&around));
+        let has_new_key =
+            reading.wants_keys([outer[0], &entry.fields]) && !reading.wants_any_line();
+        if has_new_key || first.is_odd && reading.wants_odd_line() {
+            let outer = if has_new_key { [outer[0], &entry.fields] } else { outer };
+            reading.sample_text(outer, &text, around.entry.sender().is_some());
+        }
+
+        let record = Record::new(around.entry, around.lines, self.input, around.reading);
+        let mut record = Record { entry, first, open: Some(open), ..record };
+        times.within(stamp, || record.take_named_fields(times, self.query.service));
+        self.finish_entry(around.source, &mut record, (stamp, around.opened), true);
+        self.begin(around.source, record);
         Ok(())
     }
 
-    /// Joins a line to the open record; or reads it into `entry`, and returns its open end and the
-    /// length of its head.
+    /// Joins a line to the open record; or reads it into `entry`, and returns its open end.
     fn text<'x>(
         &mut self,
         around: &Around<'t>,
         text: &'x str,
-        format: Option<&'t CompiledFormat>,
         entry: &mut Entry<'x>,
-    ) -> Result<Option<(OpenEnd, usize)>, DecodeError> {
-        let mut decision = self.decide(around, text, format)?;
+    ) -> Result<Option<(OpenEnd, FirstLine)>, DecodeError> {
+        let mut decision = self.decide(around, text)?;
         if self.request.review.is_some() {
-            decision = self.review_line(around, text, format, decision)?;
+            decision = self.review_line(around, text, decision)?;
         }
         let parsed = match decision {
             Decision::Join(text) => {
@@ -447,12 +464,17 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         self.count(around.opened.name, parsed.name())?;
 
-        // The head shows which lines may follow, and whether the form of the source still fits.
+        // The head shows which lines may follow.
         let mut open = OpenEnd { tail: Tail::of(text), ..OpenEnd::of(entry) };
         let mut takes_plain = matches!(parsed, Parsed::Configured(_));
-        let mut head_bytes = 0;
+        let mut first =
+            FirstLine { is_access: matches!(parsed, Parsed::Access(..)), ..FirstLine::default() };
         if let Parsed::Message(head) = &parsed {
-            head_bytes = head.end;
+            first.head_bytes = head.end;
+            first.id = head.id.map(str::to_owned);
+            let format = &around.reading.format;
+            first.is_odd = !head.is_of_layout
+                && (head.end > 0 || !format.layouts.is_empty() || format.pattern.is_some());
             open.level_at = head.level_at;
             if join::untagged(text, head.end).trim_start().is_empty() {
                 open.tail.stage = Stage::Empty;
@@ -461,26 +483,26 @@ impl<'t> InputReader<'_, '_, 't> {
                 open.names_end = Some(head.names_end);
                 open.repeated = RepeatedHead::of(&text[head.names_end..]);
             }
-            let Source { form, misses, .. } = &mut self.sources[around.source];
-            if head.time.is_some() {
-                let fits = form.is_timed && form.head.has_as(Token::Time, &head.shape);
-                *misses = if fits { misses.saturating_sub(1) } else { *misses + 1 };
-            }
             takes_plain = head.end > 0 || self.is_id_header(text);
         }
         open.plain_lines_left = if takes_plain { PLAIN_LINES_MAX } else { 0 };
-        self.texts(around.source, format).take(text, parsed, entry)?;
-        Ok(Some((open, head_bytes)))
+        self.texts(around.source, &around.reading).take(text, parsed, entry)?;
+        Ok(Some((open, first)))
     }
 
     /// Settles the time of a record whose line is read. `stamp` is the time of its envelope.
     fn finish_entry(
         &mut self,
         source: usize,
-        entry: &mut Entry<'_>,
-        stamp: Option<UnixNanos>,
+        record: &mut Record<'_>,
+        (stamp, opened): (Option<UnixNanos>, Opened),
         follows_record: bool,
     ) {
+        let entry = &mut record.entry;
+        if let Some(clock) = entry.grounds.clock.filter(|_| entry.grounds.is_zone_assumed) {
+            // All lines of a file of syslog have one zone, whatever program has written them.
+            if opened.inner > 0 { self.own } else { &record.reading }.note_clock(clock);
+        }
         // A protocol has stamped the line in a known zone.
         if stamp.is_some() && entry.grounds.does_envelope_yield && entry.grounds.is_zone_assumed {
             entry.time = stamp;
@@ -530,7 +552,8 @@ impl<'t> InputReader<'_, '_, 't> {
             return Ok(());
         }
 
-        let mut next = Record::new(record.entry.without_fields(), lines, input);
+        let mut next =
+            Record::new(record.entry.without_fields(), lines, input, record.reading.clone());
         next.entry.set_text(text.to_owned());
         next.sender.clone_from(&record.sender);
         next.open = open.map(|open| OpenEnd { names_end: None, ..open });
@@ -538,4 +561,12 @@ impl<'t> InputReader<'_, '_, 't> {
         self.begin(around.source, next);
         Ok(())
     }
+}
+
+/// The service that an object states.
+fn named_service<'f>(fields: &'f [Field<'_>], shape: Option<&Shape>) -> Option<&'f str> {
+    let Some(shape) = shape else { return entry::stated_service(fields) };
+    let keys = shape.candidates.iter().filter(|it| it.key.role == Role::Service);
+    let mut places = keys.filter(|it| it.key.evidence == Evidence::Stated).map(|it| it.at);
+    places.next().and_then(|_| entry::stated_service(fields))
 }

@@ -8,8 +8,8 @@
 
 use super::groups::is_ids;
 use super::head::Head;
+use super::head_shape::Token;
 use super::ruby;
-use super::settled::Token;
 pub(super) use crate::open_records::{Stage, Tail};
 use crate::severity::severity_of_word;
 
@@ -247,8 +247,13 @@ pub(super) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
     const LAMBDA: [&str; 4] =
         ["START RequestId: ", "END RequestId: ", "REPORT RequestId: ", "INIT_START "];
     // Node.js begins a stack trace with `Error: `, and settings have keys like `log:`.
+    let follows_level = || {
+        let label = first.split_once(": ").map_or("", |(label, _)| label);
+        !label.contains(char::is_uppercase) && severity_of_word(label).is_some()
+    };
     let is_level = |word: &str| {
         !word.contains(char::is_lowercase)
+            || word != "Error" && follows_level()
             || !["Error", "error", "log", "config", "default", "system", "Note", "audit", "debug"]
                 .contains(&word)
             || !line.starts_with(word)
@@ -312,7 +317,7 @@ fn is_closing(line: &str) -> bool {
 
 /// Lines that stand in stack traces only.
 fn is_of_trace(line: &str) -> bool {
-    const BEGINS: [&str; 13] = [
+    const BEGINS: [&str; 14] = [
         TRACEBACK,
         "Caused by: ",
         "Suppressed: ",
@@ -325,11 +330,13 @@ fn is_of_trace(line: &str) -> bool {
         "During handling of the above exception",
         "The above exception was the direct cause",
         "[signal ",
+        // `Exception.format_banner` of Elixir.
+        "** (",
         "#0 ",
     ];
     let is_omission =
         || line.starts_with("... ") && (line.ends_with(" more") || line.ends_with(" omitted"));
-    line.starts_with(['T', 'C', 'S', '[', 's', 'n', '-', 'D', '#'])
+    line.starts_with(['T', 'C', 'S', '[', 's', 'n', '-', 'D', '#', '*'])
         && BEGINS.iter().any(|begin| line.starts_with(begin))
         || is_omission()
         || is_goroutine(line)

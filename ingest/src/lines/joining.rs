@@ -1,6 +1,4 @@
-//! Decides whether a line begins a record, by the evidence of [`join`] and the form of its source.
-
-use std::borrow::Cow;
+//! Decides whether a line begins a record, by the evidence of [`join`] and by its format.
 
 use needle_storage::model::UnixNanos;
 
@@ -11,16 +9,17 @@ use super::fields::Field;
 use super::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_at_once, is_within};
 use super::head::{self, Head};
 use super::input::Framing;
-use super::input_reader::{Around, Decision, InputReader, Source};
+use super::input_reader::{Around, Decision, InputReader};
 use super::join::{self, Stage, Tagged, Tail};
 use super::kind::Kind;
 use super::open_end::OpenEnd;
-use super::opening::{BARE_SOURCE, SOURCE_HASHER};
+use super::opening::BARE_SOURCE;
 use super::records::Record;
+use super::request_text::RequestText;
 use super::text::Parsed;
+use super::unordered::SOURCE_HASHER;
 use crate::decode::DecodeError;
 use crate::ids::{FoundIds, KeyKind};
-use crate::line_formats::CompiledFormat;
 use crate::open_records::EarlierPart;
 use crate::timestamps::lacks_year;
 
@@ -37,11 +36,13 @@ impl<'t> InputReader<'_, '_, 't> {
         self.open(around.source).filter(covers)
     }
 
-    /// The key of a source among those of all requests. Nothing tells who wrote the bare lines of a
-    /// body.
+    /// The key of a source among those of all requests. Only a client that names its stream tells
+    /// who wrote the bare lines of a body.
     pub(super) fn key_among_requests(&self, source: usize) -> Option<u64> {
         let own = self.sources[source].key;
-        let is_named = self.input.framing == Framing::Messages || own != BARE_SOURCE;
+        let is_named = self.input.framing == Framing::Messages
+            || own != BARE_SOURCE
+            || self.request.options.is_stream;
         let client = self.request.client.filter(|_| is_named)?;
         Some(SOURCE_HASHER.hash_one((client, self.input.key, own)))
     }
@@ -140,27 +141,21 @@ impl<'t> InputReader<'_, '_, 't> {
             || around.opened.inner > 0)
             && message.whole.is_none()
             && !of_records;
-        let Source { form, record, .. } = &self.sources[around.source];
-        if record.is_none() {
+        if self.sources[around.source].record.is_none() {
             return is_of_file
                 && input.messages.get(number).is_some_and(|next| next.covers(message));
         }
-        let has_heads = form.has_heads;
+        let has_heads = around.reading.format.has_heads();
         let open = self.record_before(around).and_then(|record| record.open);
         let has_trace = |tail: Tail| tail.is_trace() || tail.stage == Stage::Thrown;
         open.is_some_and(|open| is_of_file || has_heads || has_trace(open.tail))
     }
 
     /// Whether an object looks as if it is printed within the message of the open record.
-    pub(super) fn is_dumped(
-        &mut self,
-        around: &Around<'_>,
-        fields: &[Field<'_>],
-        format: Option<&CompiledFormat>,
-    ) -> bool {
+    pub(super) fn is_dumped(&mut self, around: &Around<'_>, fields: &[Field<'_>]) -> bool {
         let input = self.input;
         let first = around.lines.first;
-        let has_heads = self.sources[around.source].form.has_heads;
+        let has_heads = around.reading.format.has_heads();
         let Some(record) = self.record_before(around).filter(|it| !it.is_object) else {
             return false;
         };
@@ -168,7 +163,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if text.is_empty() || first.is_cut || input.message(first.number).kind == Kind::Object {
             return false;
         }
-        if let Some(first_line) = format.and_then(|format| format.first_line.as_ref()) {
+        if let Some(first_line) = around.reading.format.first_line.as_ref() {
             return !first_line.is_match(text);
         }
         let before = input.text[..first.start].trim_end_matches([' ', '\t']);
@@ -193,14 +188,13 @@ impl<'t> InputReader<'_, '_, 't> {
         &mut self,
         around: &Around<'t>,
         text: &'x str,
-        format: Option<&'t CompiledFormat>,
     ) -> Result<Decision<'x>, DecodeError> {
         let input = self.input;
         let source = around.source;
         let Some((record, mut open)) =
             self.record_before(around).and_then(|it| Some((&*it, it.open?)))
         else {
-            return self.texts(source, format).parse(text).map(Decision::Begin);
+            return self.texts(source, &around.reading).parse(text).map(Decision::Begin);
         };
         let first = &input.text[record.lines.first.inner..record.lines.first.end];
         let record_time = record.entry.time;
@@ -213,12 +207,12 @@ impl<'t> InputReader<'_, '_, 't> {
         let is_next_trace = join::begins_next_trace(start, open.tail, text);
 
         // A line format of the settings decides alone.
-        let first_line = format.and_then(|format| format.first_line.as_ref());
+        let first_line = around.reading.format.first_line.as_ref();
         if first_line.is_some_and(|first_line| !first_line.is_match(text)) {
             return Ok(Decision::Join(text));
         }
         if first_line.is_some() || !is_within(open.time, around.entry.time, TRACE_GAP_MAX_NS) {
-            return self.texts(source, format).parse(text).map(Decision::Begin);
+            return self.texts(source, &around.reading).parse(text).map(Decision::Begin);
         }
 
         // A line that repeats the head or the id of the record joins without them.
@@ -241,7 +235,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if join::is_indented(text) && join::is_of_stack(text) {
             return Ok(Decision::Join(text));
         }
-        let parsed = self.texts(source, format).parse(text)?;
+        let parsed = self.texts(source, &around.reading).parse(text)?;
         if !parsed.is_record()
             && let Some(head) = self
                 .head_of_other_logger(text, record_time)
@@ -249,31 +243,32 @@ impl<'t> InputReader<'_, '_, 't> {
         {
             return Ok(Decision::Begin(Parsed::Message(head)));
         }
-        let is_part = !is_next_trace
-            && self.may_follow(around, text, open.tail, open.time)
-            && self.is_part(around, text, &parsed, format);
+        if is_next_trace || !self.may_follow(around, text, open.tail, open.time) {
+            return Ok(Decision::Begin(parsed));
+        }
+        if let Some(message) = self.take_level(source, text) {
+            return Ok(Decision::Join(message));
+        }
+        let is_part = self.is_part(around, text, &parsed);
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
     }
 
     /// Whether a line that is no frame of a stack trace belongs to the open record.
-    fn is_part(
-        &mut self,
-        around: &Around<'t>,
-        text: &str,
-        parsed: &Parsed<'_>,
-        format: Option<&CompiledFormat>,
-    ) -> bool {
-        let Around { source, opened, entry, .. } = around;
-        let form = &self.sources[*source].form;
-        let is_timed = form.is_timed || format.is_some_and(CompiledFormat::describes_lines);
-        let has_heads = is_timed || form.has_heads;
-        let is_of_logger = form.head.is_complete();
+    fn is_part(&mut self, around: &Around<'t>, text: &str, parsed: &Parsed<'_>) -> bool {
+        let Around { source, opened, entry, reading, .. } = around;
+        let format = &reading.format;
+        let is_timed = format.is_timed()
+            || format.describes_lines() && format.stated.joins_plain_lines.is_none();
+        let has_heads = is_timed || format.has_heads();
         let Some((record_time, Some(open))) = self.open(*source).map(|it| (it.entry.time, it.open))
         else {
             return false;
         };
         let head = if let Parsed::Message(head) = parsed { Some(head) } else { None };
         let has_level = head.is_some_and(|head| head.level.is_some());
+        // A few lines give no layout.
+        let is_of_logger =
+            format.is_of_logger() || format.layouts.is_empty() && open.names_end.is_some();
 
         // Below a record without an envelope, the time of one is the line's own.
         let has_own_time = entry.time.is_some() && open.time.is_none();
@@ -297,9 +292,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, record_time)) {
             return false;
         }
-        if has_level && (open.tail.takes(text) || self.takes_level(*source, text))
-            || !has_level && join::continues(open.tail, text)
-        {
+        if has_level && open.tail.takes(text) || !has_level && join::continues(open.tail, text) {
             return true;
         }
 
@@ -321,10 +314,13 @@ impl<'t> InputReader<'_, '_, 't> {
         const HOUR_NS: u64 = 3_600_000_000_000;
         let last = last?;
         let (_, rest) = text.split_once(' ')?;
-        self.times.end_of_time(rest).filter(|_| !join::is_indented(text))?;
+        // Redis writes `1:signal-handler (1714024483) Received SIGTERM`, at any later time.
+        let enclosed = rest.strip_prefix('(');
+        self.times.end_of_time(enclosed.unwrap_or(rest)).filter(|_| !join::is_indented(text))?;
         let head = head::guess(text, self.times);
         let time = self.times.leading(head.time.filter(|text| has_year(text))?)?.time;
-        let is_next = time.0.checked_sub(last.0).is_some_and(|later| later <= HOUR_NS);
+        let is_next =
+            time.0.checked_sub(last.0).is_some_and(|later| later <= HOUR_NS || enclosed.is_some());
         (is_next && text[head.end..].starts_with(char::is_alphabetic)).then_some(head)
     }
 
@@ -341,15 +337,23 @@ impl<'t> InputReader<'_, '_, 't> {
         is_aligned.then(|| head::guess(text, self.times)).filter(|head| head.time.is_some())
     }
 
-    /// `java.util.logging` writes the level and the message on the second line.
-    fn takes_level(&mut self, source: usize, text: &str) -> bool {
-        let Some(Record { entry, .. }) = self.open(source) else { return false };
-        let is_announced = entry.grounds.level <= Evidence::Guess
-            && entry.time.is_some()
-            && entry.text().is_some_and(|message| join::announces_level(message, text));
-        let word = text.split(':').next().filter(|_| is_announced);
-        let Some(Level { severity, text }) = word.and_then(Level::of_word) else { return false };
-        entry.offer_level(Level { severity, text: Cow::Owned(text.into_owned()) }, Evidence::Form)
+    /// `java.util.logging` writes the place in the program on the first line, and the level and the
+    /// message on the second. Returns that message.
+    fn take_level<'x>(&mut self, source: usize, text: &'x str) -> Option<&'x str> {
+        let Record { entry, .. } = self.open(source)?;
+        let may_lack_level = entry.grounds.level <= Evidence::Guess && entry.time.is_some();
+        let place =
+            entry.text().filter(|place| may_lack_level && join::announces_level(place, text))?;
+        let (word, message) = text.split_once(": ")?;
+        let level =
+            Level { severity: Level::of_word(word)?.severity, text: word.to_owned().into() };
+        let keys = ["logger", "code.function.name"];
+        let names = keys.into_iter().zip(place.split(' ').map(str::to_owned));
+        let names = Vec::from_iter(names.map(|(key, name)| Field::text(key, name)));
+        entry.offer_level(level, Evidence::Form);
+        entry.add_fields(names);
+        entry.set_text("");
+        Some(message)
     }
 
     /// Whether the open record takes a line that has no time, and counts the line if it does.
@@ -413,7 +417,9 @@ fn is_padded_record(text: &str, parsed: &Parsed<'_>, open: &OpenEnd, is_timed: b
         // Where records have a time, a line without one is none.
         Parsed::Message(head) => {
             let is_first = head.level_at.0 == text.len() - text.trim_start().len();
-            !is_timed && (join::is_padded(text) || !is_first && head.is_aligned_with(open.level_at))
+            let is_aligned = !is_first && head.is_aligned_with(open.level_at);
+            let is_request = || text.strip_prefix(' ').is_some_and(RequestText::begins);
+            !is_timed && (join::is_padded(text) || is_aligned || is_request())
         }
         _ => false,
     }

@@ -374,8 +374,11 @@ proptest! {
         zone in prop::option::of(Just("America/Chicago")),
     ) {
         for log in without_years(&lines, zone) {
-            // A clock may be five minutes fast.
-            prop_assert!(log.common.time.since(ARRIVAL) <= 300_000_000_000, "{}", shown(&log));
+            // A clock may be five minutes fast. With a stated zone, it may also show another one,
+            // and the other lines of its date have the same year.
+            let ahead_seconds_max = if zone.is_some() { 15 * 3_600 + DAY } else { 300 };
+            let ahead_seconds = log.common.time.since(ARRIVAL) / 1_000_000_000;
+            prop_assert!(ahead_seconds <= ahead_seconds_max, "{}", shown(&log));
         }
     }
 

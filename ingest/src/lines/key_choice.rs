@@ -1,8 +1,8 @@
 //! Chooses between the keys of a line that have the same role, such as the logger's `ts` and a
 //! user's `timestamp`. The first of these counts:
 //!
-//! 1. The key that a line format names.
-//! 2. A key that nearly all lines of the source have.
+//! 1. A key that a user has stated.
+//! 2. A key that was learned, because nearly all lines of the source have it.
 //! 3. A key at the place where loggers write their own: in one row at the start of the line, up to
 //!    the message; or the message at its end.
 //! 4. The order of the lists in [`keys`](super::keys).
@@ -13,66 +13,66 @@ use std::cmp::Reverse;
 use super::evidence::Evidence;
 use super::fields::Field;
 use super::keys::{KeyRole, Role, role_of};
-use super::pairs;
 use super::service_keys::OF_PEERS;
-use crate::line_formats::FormatKeys;
+use crate::line_formats::{CompiledFormat, Keys, LineFormat};
 
-/// So many lines of a source vote.
-const VOTES_MAX: usize = 32;
-
-/// How many lines of a source have each key with a role.
+/// The keys that the format of a source names for the time, the message, the level and the service.
 #[derive(Debug, Default)]
-pub(super) struct KeyVotes {
-    lines: usize,
-    /// By the place of the key in the lists.
-    counts: Vec<(u16, usize)>,
+pub(super) struct NamedKeys {
+    stated: Vec<(String, Role)>,
+    learned: Vec<(String, Role)>,
+    /// Those of the learned keys that the lists lack.
+    unlisted: Vec<(String, Role)>,
+    /// Whether no listed key names the service.
+    names_service: bool,
 }
 
-impl KeyVotes {
-    pub(super) fn is_complete(&self) -> bool {
-        self.lines >= VOTES_MAX
+impl NamedKeys {
+    pub(super) fn of(format: &CompiledFormat) -> NamedKeys {
+        let keys = |format: &LineFormat| {
+            let LineFormat { time_key, level_key, message_key, line_key, service_key, .. } = format;
+            let all = [
+                (time_key, Role::Time),
+                (level_key, Role::Level),
+                (line_key, Role::Text),
+                (message_key, Role::Text),
+                (service_key, Role::Service),
+            ];
+            let with_role = |(keys, role): (&Option<Keys>, Role)| {
+                keys.clone().unwrap_or_default().0.into_iter().map(move |key| (key, role))
+            };
+            Vec::from_iter(all.into_iter().flat_map(with_role))
+        };
+        let mut stated = keys(&format.stated);
+        // `named_fields` tests the values.
+        stated.retain(|named| named.1 != Role::Service || format.stated.service_values.is_empty());
+        let mut learned = keys(&format.parts);
+        learned.retain(|named| named.1 != Role::Service && !stated.contains(named));
+        let mut unlisted = learned.clone();
+        unlisted.retain(|(key, role)| role_of(key).is_none_or(|listed| listed.role != *role));
+        NamedKeys { stated, learned, unlisted, names_service: format.stated.service_key.is_some() }
     }
 
-    pub(super) fn add(&mut self, fields: &[Field<'_>]) {
-        if self.is_complete() {
-            return;
-        }
-        self.lines += 1;
-        let mut orders =
-            Vec::from_iter(fields.iter().filter_map(|it| Some(role_of(&it.key)?.order)));
-        orders.sort_unstable();
-        orders.dedup();
-        for order in orders {
-            match self.counts.iter_mut().find(|(known, _)| *known == order) {
-                Some((_, count)) => *count += 1,
-                None => self.counts.push((order, 1)),
-            }
-        }
+    /// Whether the lists alone find all keys that may have a role.
+    fn are_listed(&self) -> bool {
+        self.stated.is_empty() && self.unlisted.is_empty() && !self.names_service
     }
 
-    /// Counts a line of text, if it is nothing but pairs.
-    pub(super) fn add_pairs(&mut self, text: &str) {
-        let has_pairs = || text.split(' ').next().is_some_and(|word| word.contains('='));
-        if !self.is_complete()
-            && has_pairs()
-            && let Some(fields) = pairs::line(text)
-        {
-            self.add(&fields);
-        }
-    }
-
-    fn has_settled(&self, key: KeyRole) -> bool {
-        let is_it =
-            |(order, count): &(u16, usize)| *order == key.order && 10 * count >= 9 * self.lines;
-        self.counts.iter().any(is_it)
+    /// The role and the rank of a key that the lists do not decide on.
+    fn find(&self, key: &str) -> Option<(KeyRole, u8)> {
+        let within = |all: &[(String, Role)]| {
+            let order = all.iter().position(|(own, _)| own == key)?;
+            let (role, order, evidence) = (all[order].1, order as u16, Evidence::Stated);
+            Some(KeyRole { role, order, beside: None, evidence, is_in_payload: false })
+        };
+        within(&self.stated).map(|key| (key, 0)).or_else(|| Some((within(&self.unlisted)?, 1)))
     }
 }
 
 /// What is known of the keys of a source.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SourceKeys<'k> {
-    pub(super) votes: Option<&'k KeyVotes>,
-    pub(super) named: Option<&'k FormatKeys>,
+    pub(super) named: Option<&'k NamedKeys>,
     /// The [`listed_candidates`] of the line, if its shape has them.
     pub(super) listed: Option<&'k [Candidate]>,
     /// Whether version 0.1.0 has accepted the request. Only its lists chose the keys, unless a line
@@ -86,14 +86,14 @@ pub(super) struct Candidate {
     pub(super) key: KeyRole,
     /// Its place among the fields.
     pub(super) at: usize,
-    /// 0 if a format names it, 1 if it is settled, else 2.
+    /// 0 if it is stated, 1 if it is learned, else 2.
     pub(super) rank: u8,
 }
 
 /// The fields that say something, by role, and the best of a role first.
 pub(super) fn candidates<'k>(fields: &[Field<'_>], keys: SourceKeys<'k>) -> Cow<'k, [Candidate]> {
-    let mut all =
-        keys.listed.map_or_else(|| listed_candidates(fields, keys.named).into(), Cow::from);
+    let listed = keys.listed.filter(|_| keys.named.is_none_or(NamedKeys::are_listed));
+    let mut all = listed.map_or_else(|| listed_candidates(fields, keys.named).into(), Cow::from);
     let is_contest = |pair: &[Candidate]| {
         pair[0].key.role == pair[1].key.role && pair[0].key.role != Role::Service
     };
@@ -101,8 +101,9 @@ pub(super) fn candidates<'k>(fields: &[Field<'_>], keys: SourceKeys<'k>) -> Cow<
     if all.windows(2).any(is_contest) && (!keys.is_of_earlier_version || begins_like_slog()) {
         let all = all.to_mut();
         let can_win = |it: &Candidate| can_be_loggers(it.key, &fields[it.at].key);
-        for it in all.iter_mut().filter(|it| it.rank > 0 && can_win(it)) {
-            it.rank -= u8::from(keys.votes.is_some_and(|votes| votes.has_settled(it.key)));
+        let learned = keys.named.map_or(&[][..], |named| &named.learned);
+        for it in all.iter_mut().filter(|it| it.rank == 2) {
+            it.rank -= u8::from(learned.iter().any(|(key, _)| *key == fields[it.at].key));
         }
         let own = places_of_logger(fields);
         all.sort_by_key(|it| (it.key.role, it.rank, !(can_win(it) && own.contains(&Some(it.at)))));
@@ -111,21 +112,18 @@ pub(super) fn candidates<'k>(fields: &[Field<'_>], keys: SourceKeys<'k>) -> Cow<
 }
 
 /// The same in the order of the lists. It depends only on the keys of the fields.
-pub(super) fn listed_candidates(
-    fields: &[Field<'_>],
-    named: Option<&FormatKeys>,
-) -> Vec<Candidate> {
+pub(super) fn listed_candidates(fields: &[Field<'_>], named: Option<&NamedKeys>) -> Vec<Candidate> {
     let has = |key: &str| fields.iter().any(|field| field.key.eq_ignore_ascii_case(key));
     let candidate = |(at, field): (usize, &Field<'_>)| {
-        let named = named.and_then(|named| named_role(named, &field.key));
-        let key = named.or_else(|| role_of(&field.key))?;
-        Some(Candidate { key, at, rank: if named.is_some() { 0 } else { 2 } })
+        let named = named.and_then(|named| named.find(&field.key));
+        let (key, rank) = named.or_else(|| Some((role_of(&field.key)?, 2)))?;
+        Some(Candidate { key, at, rank })
     };
     let mut all = Vec::from_iter(fields.iter().enumerate().filter_map(candidate));
-    let names_service = named.is_some_and(|named| named.service.is_some());
+    let names_service = named.is_some_and(|named| named.names_service);
     all.retain(|Candidate { key, at, rank }| {
         let is_of_peer = |(own, beside): &(&str, &str)| fields[*at].key == *own && has(beside);
-        *rank == 0
+        *rank < 2
             || key.beside.is_none_or(has)
                 && !(key.role == Role::Service
                     && (names_service || OF_PEERS.iter().any(is_of_peer)))
@@ -139,17 +137,9 @@ pub(super) fn listed_candidates(
     all
 }
 
-fn named_role(named: &FormatKeys, key: &str) -> Option<KeyRole> {
-    let FormatKeys { time, level, message, service } = named;
-    let all =
-        [(time, Role::Time), (level, Role::Level), (message, Role::Text), (service, Role::Service)];
-    let (_, role) = all.into_iter().find(|(name, _)| name.as_deref() == Some(key))?;
-    Some(KeyRole { role, order: 0, beside: None, evidence: Evidence::Stated, is_in_payload: false })
-}
-
 /// Whether a key may come before one that the lists prefer. `date` is when Fluent Bit read a line,
 /// and the further keys of texts only stand in for a message.
-fn can_be_loggers(role: KeyRole, key: &str) -> bool {
+pub(super) fn can_be_loggers(role: KeyRole, key: &str) -> bool {
     match role.role {
         Role::Time => key != "date" && !key.contains('.'),
         Role::Text => {

@@ -254,9 +254,19 @@ fn each_public_log_comes_back_and_gives_the_same_records_by_every_way_in() {
 
 #[test]
 fn a_body_without_a_place_has_the_message_of_a_new_log() {
-    // A row needs the header of its table. A name before a colon may be a logger.
-    const NEED_OTHER_LINES: [&str; 5] =
-        ["csv.csv", "iis.log", "zeek.log", "ids-in-text.log", "expected.json"];
+    // A row needs the header of its table. A name before a colon may be a logger. The others need
+    // the format of their source.
+    const NEED_OTHER_LINES: [&str; 9] = [
+        "csv.csv",
+        "iis.log",
+        "zeek.log",
+        "ids-in-text.log",
+        "loguru.jsonl",
+        "dotnet-console.log",
+        "colours-dotnet.log",
+        "java-util-logging.log",
+        "expected.json",
+    ];
     let way = Way::named("Collector, JSON");
     let mut wrong = Vec::new();
     let mut count = 0;
@@ -323,7 +333,7 @@ fn any_file(word: &'static str) -> impl Strategy<Value = String> {
 pub(super) fn accept(decoder: &Decoder, mut request: RawRequest) -> Vec<Log> {
     decoder.note_arrival(&mut request);
     let outcome = decoder.decode(&request).unwrap();
-    note_result(&mut request, &outcome.continued);
+    note_result(&mut request, &outcome.continued, &outcome.formats);
     decoder.open_records.remember(&outcome.open_rows, Some(&outcome.decoded.records), ARRIVAL);
     let records = &outcome.decoded.records;
     let replayed = DECODER.decode_numbered(&request, records.num_rows()).unwrap();

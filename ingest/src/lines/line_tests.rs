@@ -131,7 +131,7 @@ fn a_line_format_names_the_keys_and_can_prefer_the_sender() {
     assert_eq!(stated.common.service, "payments");
     assert_eq!(resource(&stated, "sender.name").as_deref(), Some("gateway"));
 
-    let key = |key: &str| Some(key.to_owned());
+    let key = |key: &str| serde_json::from_value(key.into()).unwrap();
     let format = LineFormat {
         service: "gateway".to_owned(),
         time_key: key("at"),

@@ -1,18 +1,20 @@
 //! Reads what follows the head of a line: a text, and the fields that may stand behind it.
 //!
 //! Fields behind a text are what the text is about. They become attributes, and name a time or
-//! a service only as a part of the settled form. Fields without a text before them are the
+//! a service only if the format of the source says so. Fields without a text before them are the
 //! record itself.
 
 use std::borrow::Cow;
 
-use super::entry::{Entry, Weight, is_record, stated_level, stated_service, stated_time};
+use super::entry::{Entry, Weight, stated_level};
 use super::evidence::{Evidence, agrees};
 use super::fields::{Field, FieldValue};
 use super::head::Head;
+use super::head_shape::Token;
 use super::json::{Object, object};
+use super::key_choice::SourceKeys;
 use super::pairs;
-use super::settled::{SourceForm, Token};
+use super::source_reading::SourceReading;
 use crate::decode::{DecodeBudget, DecodeError};
 use crate::timestamps::TimestampParser;
 
@@ -25,16 +27,6 @@ pub(super) struct MessageTail<'t> {
     is_object: bool,
     /// Whether the text before them is no sentence: nothing, or the tag of a collector.
     pub(super) is_whole: bool,
-}
-
-impl MessageTail<'_> {
-    /// Whether it is one word before an object that has the keys of a record.
-    pub(super) fn is_tagged_record(&self) -> bool {
-        self.is_object
-            && !self.before.is_empty()
-            && !self.before.contains(' ')
-            && is_record(&self.fields)
-    }
 }
 
 /// The object or the pairs that a message ends with.
@@ -90,20 +82,22 @@ impl<'t> Entry<'t> {
         &mut self,
         text: &'t str,
         head: Head<'t>,
-        form: &SourceForm,
+        source: &SourceReading,
         times: &TimestampParser<'_>,
         budget: &mut DecodeBudget,
     ) -> Result<(), DecodeError> {
         let (has_level, is_name_last) =
             (head.level.is_some(), head.shape.tokens().last() == Some(&Token::Name));
-        let end = self.take_head(text, head, form, times);
+        // Among sentences, a message that is an object is only quoted.
+        let is_quoted = head.is_of_layout && source.format.parts.message_key.is_none();
+        let end = self.take_head(text, head, times);
         let message = &text[end..];
         let tail = if end > 0 { tail(message, budget)? } else { trailing_object(message, budget)? };
         // A message of one word looks like a logger: at the end, and in the columns of zap.
         let may_be_text = message.is_empty() || text[..end].ends_with('\t');
         let name = (is_name_last && may_be_text).then_some(self.fields.len().saturating_sub(1));
         let has_text = match tail {
-            Some(tail) => self.take_tail(message, tail, has_level, form, times),
+            Some(tail) => self.take_tail(message, tail, (has_level, is_quoted), source, times),
             None => {
                 self.set_text(unquoted(message));
                 !message.is_empty()
@@ -120,25 +114,14 @@ impl<'t> Entry<'t> {
     }
 
     /// Offers what a head says, and returns where the message begins.
-    fn take_head(
-        &mut self,
-        line: &str,
-        head: Head<'t>,
-        form: &SourceForm,
-        times: &TimestampParser<'_>,
-    ) -> usize {
+    fn take_head(&mut self, line: &str, head: Head<'t>, times: &TimestampParser<'_>) -> usize {
         let is_complete = head.is_complete();
-        let evidence = |is_sure: bool, kind: Token| {
-            if is_sure || form.head.has_as(kind, &head.shape) {
-                Evidence::Form
-            } else {
-                Evidence::Guess
-            }
+        let evidence = |is_sure: bool| {
+            if is_sure || head.is_of_layout { Evidence::Form } else { Evidence::Guess }
         };
         // `14:30:00 is the new time`
         let is_clock = head.time.is_some_and(|time| time.as_bytes().get(2) == Some(&b':'));
-        if is_clock && self.time.is_some() && evidence(is_complete, Token::Time) == Evidence::Guess
-        {
+        if is_clock && self.time.is_some() && evidence(is_complete) == Evidence::Guess {
             return 0;
         }
         let time =
@@ -147,19 +130,21 @@ impl<'t> Entry<'t> {
 
         // A stated time wins. That of the line is still a part of its head, if it is the same
         // moment or if the other lines have one too.
-        let of_time = evidence(is_complete, Token::Time);
+        let of_time = evidence(is_complete);
         let stated = self.time.filter(|_| self.grounds.time == Evidence::Stated);
         let is_of_head = |(stated, time)| of_time == Evidence::Form || agrees(stated, time);
         let has_time = stated.zip(time).is_some_and(is_of_head)
             || time.is_some_and(|time| self.offer_time(time, of_time));
         let Some(level) = head.level else {
             // A time that is not the record's is the first word of its message.
-            if has_time {
-                self.add_fields(head.fields);
+            if !has_time && !(head.is_of_layout && head.time.is_none()) {
+                return 0;
             }
-            return if has_time { head.end } else { 0 };
+            let _ = head.service.map(|name| self.offer_service(name.into(), of_time));
+            self.add_fields(head.fields);
+            return head.end;
         };
-        let evidence = evidence(head.shape.tokens().len() > 1, Token::Level);
+        let evidence = evidence(head.shape.tokens().len() > 1);
         let severity = level.severity;
         let has_level = self.offer_level(level, evidence)
             || self.level.as_ref().is_some_and(|known| known.severity == severity);
@@ -178,25 +163,26 @@ impl<'t> Entry<'t> {
         &mut self,
         message: &'t str,
         tail: MessageTail<'t>,
-        has_level: bool,
-        form: &SourceForm,
+        (has_level, is_quoted): (bool, bool),
+        source: &SourceReading,
         times: &TimestampParser<'_>,
     ) -> bool {
-        let is_tagged = form.has_tags && tail.is_tagged_record();
         let MessageTail { before, fields, is_object, is_whole } = tail;
-        let is_whole = is_whole || is_tagged;
-        let service = stated_service(&fields).filter(|name| form.service.as_deref() == Some(name));
-        if let Some(service) = service {
-            self.offer_service(Cow::Owned(service.to_owned()), Evidence::Form);
-        }
-        if is_whole && (!has_level || before.is_empty() && !form.has_sentences) {
+        if is_whole && (!has_level || before.is_empty() && !is_quoted) {
             let gaps = Weight {
                 time: Evidence::Guess,
                 level: Evidence::Default,
                 service: None,
                 ..Weight::LINE
             };
-            self.take_fields(fields, if has_level { gaps } else { Weight::WITHIN }, times);
+            let keys = SourceKeys { named: Some(&source.named_keys), ..SourceKeys::default() };
+            // The time of a process manager may be that of a zone that nobody names.
+            self.note_zone(times);
+            let has_better_time =
+                self.grounds.is_zone_assumed && source.format.parts.time_key.is_some();
+            let own = if has_better_time { Weight::LINE } else { Weight::WITHIN };
+            let weight = if has_level { gaps } else { own };
+            self.take_fields(fields, Weight { keys, ..weight }, times);
             let has_text = self.body.is_some();
             if !has_text {
                 self.set_text(message);
@@ -205,10 +191,6 @@ impl<'t> Entry<'t> {
         }
         if let Some(level) = stated_level(&fields).filter(|_| !is_object && !has_level) {
             self.offer_level(level, Evidence::Guess);
-        }
-        let time = stated_time(&fields).filter(|_| form.has_time_behind && self.time.is_none());
-        if let Some(time) = time.and_then(|at| super::entry::time_of(&fields, at, times)) {
-            self.offer_time(time, Evidence::Form);
         }
         // "joined cluster: node=web1" says something only with its fields.
         let is_open = before.is_empty() || before.ends_with([':', '=', '(']);

@@ -7,10 +7,10 @@
 //! 1. `input` gathers the lines of one origin: a body, or the `messages` of a protocol.
 //! 2. `splitter` cuts them into lines and objects, and takes their envelopes off (`opening`). It
 //!    reads objects by their `shapes`. The line within a `carrier` goes into a further input.
-//! 3. `votes` and `key_choice` find the form of each source from its lines (`settled`).
+//! 3. `source_reading` finds the format of each source. `learning` has it learned if it is new.
 //! 4. `text` tells what each line is, and `joining` whether it is a part of the record before it.
 //! 5. `evidence` decides between the times, levels and services that the parts of a line offer.
-//! 6. `records` appends the finished records to the columns (`rows`).
+//! 6. `records` appends the finished records to the columns (`rows`), with the `roles` of requests.
 //!
 //! No step drops a word: each record keeps the line that the application wrote.
 
@@ -32,6 +32,7 @@ mod forms;
 mod gaps;
 mod groups;
 mod head;
+mod head_shape;
 mod identity;
 mod input;
 mod input_reader;
@@ -40,17 +41,21 @@ mod joining;
 mod journal;
 mod json;
 mod key_choice;
+mod key_words;
 mod keys;
 mod kind;
+mod layouts;
+mod learn;
+mod learning;
 mod message;
 mod message_keys;
 mod messages;
+mod named_fields;
 mod open_end;
 mod opening;
 mod options;
 mod otlp;
 mod otlp_complete;
-mod outcome;
 mod pairs;
 mod parts;
 mod piece;
@@ -59,14 +64,16 @@ mod pushing;
 mod reader;
 mod records;
 mod request;
+mod request_text;
 mod review;
+mod roles;
 pub(crate) mod rows;
 mod ruby;
 mod sender;
 mod sent_log;
 mod service_keys;
-mod settled;
 mod shapes;
+mod source_reading;
 mod span_rows;
 mod splitter;
 mod starts;
@@ -75,7 +82,6 @@ mod stored_body;
 mod text;
 mod unordered;
 mod usual_keys;
-mod votes;
 
 pub use body_filter::BodyFilter;
 pub(crate) use carrier::has_own_fields;
@@ -87,6 +93,9 @@ pub(crate) use fields::{Field, FieldValue, bytes_of};
 pub(crate) use folding::fold;
 pub(crate) use json::{Object, object};
 pub(crate) use kind::Kind;
+pub use learn::zones::FileTime;
+pub(crate) use learn::{Learner, zones};
+pub(crate) use learning::read_learning;
 pub(crate) use messages::Message;
 pub(crate) use options::options_of;
 pub(crate) use reader::LineReader;

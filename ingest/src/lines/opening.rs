@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use super::entry::Entry;
 use super::envelope::{self, COMPOSE, CRI, Clock, Envelope, Sign, syslog};
 use super::evidence::Evidence;
-use super::head;
+use super::head::{self, Head};
+use super::unordered::{SOURCE_HASHER, hash_fields};
 use crate::timestamps::{LocalClock, TimestampParser};
 
 /// As many envelopes are taken off one by one.
@@ -13,8 +14,6 @@ const ENVELOPES_MAX: usize = 3;
 /// So many lines of a body tell which envelopes it has.
 const SAMPLE_LINES_MAX: usize = 256;
 
-/// Makes the keys of sources.
-pub(super) const SOURCE_HASHER: ahash::RandomState = ahash::RandomState::with_seeds(1, 2, 3, 4);
 /// The key of the source of lines without an envelope.
 pub(super) const BARE_SOURCE: u64 = 0;
 
@@ -113,6 +112,27 @@ pub(super) fn open_syslog<'t>(
     times.sent_at_once(clocks.entry(host).or_default(), || offer(header, entry, times));
     entry.grounds.yield_to_line(false);
     opened
+}
+
+/// Offers what the prefix of a format says, which has this length and stands within `outer`.
+pub(super) fn open_prefix<'t>(
+    outer: Opened,
+    (head, length): (Head<'t>, usize),
+    entry: &mut Entry<'t>,
+    times: &TimestampParser<'_>,
+) -> Opened {
+    let Head { time, level, service, fields, .. } = head;
+    let source = SOURCE_HASHER.hash_one((outer.source, service, hash_fields(fields.iter())));
+    // A tool stamps a line, but gives each the same level.
+    let _ = level.map(|level| entry.offer_level(level, Evidence::Default));
+    let service = service.map(Into::into);
+    offer(
+        Envelope { time, clock: Clock::Local, service, fields, ..Envelope::default() },
+        entry,
+        times,
+    );
+    let name = if outer.name.is_empty() { "prefix" } else { outer.name };
+    Opened { name, source, inner: outer.inner + length, ..Opened::default() }
 }
 
 fn offer<'t>(envelope: Envelope<'t>, entry: &mut Entry<'t>, times: &TimestampParser<'_>) {

@@ -3,6 +3,7 @@
 use needle_storage::RawRequest;
 
 use super::fields::Field;
+use crate::notes::{MACHINE_ZONE, SEEDS, STREAM};
 
 /// The formats that mean: tell it from the lines.
 const DETECTED_FORMATS: [&str; 7] = ["", "auto", "json", "ndjson", "text", "csv", "logfmt"];
@@ -21,7 +22,7 @@ pub(crate) fn options_of(
                 let shown: String = value.chars().take(100).collect();
                 return Err(format!("format {shown:?} is not supported: use auto or raw"));
             }
-            "encoding" | "default_service" => !value.is_empty(),
+            "encoding" | "default_service" | SEEDS | STREAM | MACHINE_ZONE => !value.is_empty(),
             _ => is_field("attr.") || is_field("resource."),
         };
         if is_option {
@@ -36,6 +37,12 @@ pub(crate) fn options_of(
 pub(super) struct Options<'r> {
     /// Whether each line is stored as it was sent.
     pub(super) is_raw: bool,
+    /// Whether the lines go on with those of the client's last request.
+    pub(super) is_stream: bool,
+    /// The file that they are of.
+    pub(super) path: Option<&'r str>,
+    /// Whether the name of that file has told the service, as that of a pod does.
+    pub(super) is_of_pod: bool,
     /// The service that the sender states.
     pub(super) service: Option<&'r str>,
     /// The service of records for which nothing else names one.
@@ -58,6 +65,9 @@ impl<'r> Options<'r> {
         let of_pod = default_service.filter(|_| request.option("resource.k8s.pod.name").is_some());
         Options {
             is_raw: request.option("format") == Some("raw"),
+            is_stream: request.option(STREAM).is_some(),
+            path: request.option("attr.log.file.path"),
+            is_of_pod: of_pod.is_some(),
             service: request
                 .service
                 .as_deref()

@@ -15,8 +15,8 @@ use super::reader::LineReader;
 use super::rows::RawLog;
 use super::sender::keep_stated_names;
 use super::service_keys::UNKNOWN_SERVICE;
-use super::settled::SourceForm;
 use super::shapes::{SHAPES, ShapeTree};
+use super::source_reading::SourceReading;
 use super::text::{Parsed, TextReader};
 
 impl LineReader<'_> {
@@ -37,13 +37,26 @@ impl LineReader<'_> {
             kind == ValueKind::Map || kind == ValueKind::String && (is_line || is_object);
         let text = if has_fields { without_colours(body) } else { without_text_colours(body) };
         let shapes = has_fields.then(|| SHAPES.of_service(Some(self.rows.builder.service())));
-        let read =
-            shapes.as_ref().and_then(|it| self.read_body(kind, text.trim_end(), is_line, it));
+        let mut staged = self.rows.builder.staged_attributes().staged();
+        let path = is_line.then(|| staged.find(|(key, ..)| *key == "log.file.path")).flatten();
+        let source = self.sources.get_stated(self.rows.builder.service(), path.map(|it| it.2));
+        drop(staged);
+        let read = shapes
+            .as_ref()
+            .and_then(|shapes| self.read_body((kind, text.trim_end()), is_line, shapes, &source));
         let (mut entry, is_own_object) = read.unwrap_or_default();
-        let has_all_fields = has_fields && self.stage_fields(&mut entry);
+        let of_patterns = source.format.fields_in_message(entry.text().unwrap_or(&text));
+        entry.fields.extend(of_patterns);
+        let has_all_fields =
+            (has_fields || !entry.fields.is_empty()) && self.stage_fields(&mut entry);
+        let roles = self.stage_roles(&source, entry.text().unwrap_or_default(), false);
 
         // The body and the attributes fill only what OTLP has left open.
-        let mut raw = RawLog { is_body_staged: is_own_object && has_all_fields, ..*raw };
+        let mut raw = RawLog {
+            is_body_staged: is_own_object && has_all_fields,
+            format_ids: &roles.ids,
+            ..*raw
+        };
         raw.message = Some(entry.body.as_ref().map_or(&*text, |(_, message)| message));
         let level = level.or(entry.level).filter(|_| !raw.has_severity());
         if let Some(level) = &level {
@@ -67,10 +80,10 @@ impl LineReader<'_> {
     /// the fields are the members of the body, and not those of a line within it.
     fn read_body<'t>(
         &mut self,
-        kind: ValueKind,
-        body: &'t str,
+        (kind, body): (ValueKind, &'t str),
         is_line: bool,
         shapes: &'t ShapeTree,
+        source: &SourceReading,
     ) -> Option<(Entry<'t>, bool)> {
         let service = self.rows.builder.service();
         let mut entry = Entry::default();
@@ -78,13 +91,8 @@ impl LineReader<'_> {
             entry.offer_service(service.to_owned().into(), Evidence::Stated);
         }
         let times = self.times.clone();
-        let mut reader = TextReader {
-            times: &times,
-            budget: &mut self.budget,
-            form: &SourceForm::default(),
-            format: self.formats.of(Some(service)),
-            last_access: &mut 0,
-        };
+        let mut reader =
+            TextReader { times: &times, budget: &mut self.budget, source, last_access: &mut 0 };
         let parsed = match kind {
             ValueKind::Map => Parsed::Object(fields_of_map(body), None),
             _ => reader.parse_by_shape(body, shapes).ok()?,

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::entry::Entry;
 use super::fields::Field;
-use super::opening::{BARE_SOURCE, Opened};
+use super::opening::Opened;
 use super::shapes::Shape;
 
 /// What may become a record, or a part of one.
@@ -15,13 +15,6 @@ pub(super) struct Piece<'t> {
     pub(super) entry: Entry<'t>,
     pub(super) opened: Opened,
     pub(super) content: Content<'t>,
-}
-
-impl Piece<'_> {
-    /// Whether it is an object or a row of the source without an envelope.
-    pub(super) fn is_bare_object(&self) -> bool {
-        matches!(self.content, Content::Fields(..)) && self.opened.source == BARE_SOURCE
-    }
 }
 
 /// What is within the envelopes of a piece.

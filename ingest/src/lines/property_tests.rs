@@ -193,6 +193,8 @@ proptest! {
         let arrived = logs(&body);
         let mut logged = request(body.as_bytes());
         DECODER.note_arrival(&mut logged);
+        let formats = DECODER.decode(&request(body.as_bytes())).unwrap().formats;
+        crate::notes::note_result(&mut logged, &[], &formats);
         let decoded = DECODER.decode_numbered(&logged, ids).unwrap();
         let view = RecordsView::new(Signal::Logs, &decoded.records);
         let log = |row| if let Record::Log(log) = view.record(row) { Some(log) } else { None };

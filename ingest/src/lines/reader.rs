@@ -8,9 +8,9 @@ use needle_storage::model::LogsBuilder;
 use super::input::Inputs;
 use super::options::Options;
 use super::rows::LogAppender;
+use super::source_reading::RequestSources;
 use crate::boundaries::Review;
 use crate::decode::{DecodeBudget, DecodeError, Decoder};
-use crate::line_formats::LineFormats;
 use crate::notes;
 use crate::open_records::EarlierPart;
 use crate::timestamps::TimestampParser;
@@ -22,7 +22,7 @@ pub(crate) struct LineReader<'d> {
     pub(crate) budget: DecodeBudget,
     pub(super) options: Options<'d>,
     pub(super) default_service: Option<&'d str>,
-    pub(super) formats: LineFormats,
+    pub(super) sources: RequestSources<'d>,
     /// Each input is read with a copy.
     pub(super) times: TimestampParser<'static>,
     pub(super) inputs: Inputs<'static>,
@@ -55,7 +55,7 @@ impl<'d> LineReader<'d> {
             budget: DecodeBudget::of(&decoder.settings, request),
             options: Options::default(),
             default_service: request.service.as_deref(),
-            formats: decoder.line_formats.of(request).map_err(DecodeError::LineFormat)?,
+            sources: RequestSources::of(decoder, request)?,
             times: TimestampParser::of(request)?,
             inputs: Inputs::default(),
             client: notes::client_key(request),

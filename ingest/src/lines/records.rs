@@ -1,26 +1,30 @@
 //! Holds a record while lines may be joined to it, and makes its row.
 
 use std::borrow::Cow;
+use std::rc::Rc;
 
 use needle_storage::model::colours::without_colours;
 use needle_storage::model::{
-    AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, UnixNanos, ValueKind,
+    AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, Severity, UnixNanos, ValueKind,
 };
 
-use super::entry::Entry;
+use super::entry::{Entry, Level};
 use super::evidence::Evidence;
 use super::fields::{Field, have_conflict, rename_conflicts};
 use super::input::{Framing, Input};
-use super::join::Tagged;
+use super::join::{self, Tagged};
 use super::kind::Kind;
 use super::messages::Message;
 use super::open_end::{OpenEnd, PLAIN_LINES_MAX};
 use super::piece::{Line, Lines};
 use super::pod_names::PodNames;
 use super::reader::LineReader;
+use super::roles::RoleValues;
 use super::rows::{RawLog, ReadLog};
 use super::sender::keep_stated_names;
 use super::service_keys::UNKNOWN_SERVICE;
+use super::source_reading::SourceReading;
+use crate::line_formats::SourceCounts;
 use crate::open_records::{EarlierPart, OpenRow};
 
 /// A record with its lines.
@@ -43,8 +47,10 @@ pub(super) struct Record<'t> {
     pub(super) merged: Option<String>,
     /// The size of its lines.
     pub(super) bytes: usize,
-    /// The length of the head of its first line.
-    pub(super) head_bytes: usize,
+    pub(super) first: FirstLine,
+    /// Whether the format of its source or of its input has a zone.
+    pub(super) is_in_zone: bool,
+    pub(super) reading: Rc<SourceReading>,
     pub(super) open: Option<OpenEnd>,
     /// The key of its source, if the next request may continue it.
     pub(super) source: Option<u64>,
@@ -52,9 +58,26 @@ pub(super) struct Record<'t> {
     pub(super) earlier: Option<Box<EarlierPart>>,
 }
 
+/// What the reader has found in the first line of a record.
+#[derive(Debug, Default)]
+pub(super) struct FirstLine {
+    /// The length of its head.
+    pub(super) head_bytes: usize,
+    /// The request id in a column of that head.
+    pub(super) id: Option<String>,
+    pub(super) is_access: bool,
+    /// Whether it is a text that fits no layout, although the source has some or it has a head.
+    pub(super) is_odd: bool,
+}
+
 impl<'t> Record<'t> {
     /// A record that has only what its envelopes say.
-    pub(super) fn new(mut entry: Entry<'t>, lines: Lines, input: &Input<'_>) -> Record<'t> {
+    pub(super) fn new(
+        mut entry: Entry<'t>,
+        lines: Lines,
+        input: &Input<'_>,
+        reading: Rc<SourceReading>,
+    ) -> Record<'t> {
         let bytes = match input.framing {
             Framing::Body => lines.bytes(),
             Framing::Messages => input.message(lines.first.number).bytes,
@@ -70,7 +93,9 @@ impl<'t> Record<'t> {
             member: None,
             merged: None,
             bytes,
-            head_bytes: 0,
+            first: FirstLine::default(),
+            is_in_zone: false,
+            reading,
             source: None,
             earlier: None,
         }
@@ -102,6 +127,10 @@ impl<'t> Record<'t> {
         let (kind, message) = self.entry.body.get_or_insert((ValueKind::String, Cow::Borrowed("")));
         *kind = ValueKind::String;
         if !text.is_empty() {
+            // .NET's console logger indents the message below its head.
+            let is_first =
+                message.is_empty() && self.first.head_bytes > 0 && !join::is_of_stack(text);
+            let text = if is_first { text.trim_start() } else { text };
             let separator = if message.is_empty() { "" } else { "\n" };
             message.to_mut().extend([separator, text]);
         }
@@ -267,7 +296,29 @@ impl<'t> Record<'t> {
     }
 }
 
+/// The lines of a message before its stack trace, if they are few.
+fn first_lines(message: &str) -> &str {
+    const LINES_MAX: usize = 4;
+    let mut lines = message.split_inclusive('\n');
+    let first = lines.next().map_or(0, str::len);
+    let is_text = |line: &&str| !join::has_trace(line) && !join::names_error(line.trim_end());
+    &message[..first + lines.take(LINES_MAX).take_while(is_text).map(str::len).sum::<usize>()]
+}
+
 impl LineReader<'_> {
+    /// Stages the values that have a role in the record whose attributes are staged.
+    pub(super) fn stage_roles(
+        &mut self,
+        source: &SourceReading,
+        text: &str,
+        is_access: bool,
+    ) -> RoleValues {
+        let staged = self.rows.builder.staged_attributes();
+        let values = source.role_keys.find(staged, first_lines(text), is_access);
+        self.rows.stage_derived(&values.fields);
+        values
+    }
+
     /// Tells redaction which texts are the row of a table. `sent` are the original and the body of
     /// OTLP. Returns whether these are among them.
     fn note_row(
@@ -297,7 +348,8 @@ impl LineReader<'_> {
     pub(super) fn append<'t>(&mut self, input: &Input<'t>, mut record: Record<'t>) {
         let first = record.lines.first;
         let message = input.message(first.number);
-        self.without_zone += usize::from(record.entry.grounds.is_zone_assumed);
+        let lacks_zone = record.entry.grounds.is_zone_assumed && !record.is_in_zone;
+        self.without_zone += usize::from(lacks_zone);
         self.rows.identity.note_time(message.entry.time);
         self.rows.identity.note_time(record.open.and_then(|open| open.time));
         let pod = record.pod(input, &record.entry.fields);
@@ -308,6 +360,16 @@ impl LineReader<'_> {
         self.rows.builder.set_service(record.entry.service.as_deref().or(self.default_service));
         let attributes = self.rows.builder.attributes();
         record.push_fields(message, &self.options.attributes, attributes);
+        let searched = match &record.first {
+            _ if self.options.is_raw || record.earlier.is_some() => "",
+            FirstLine { is_access: true, .. } => &input.text[first.inner..first.end],
+            _ => record.entry.text().unwrap_or_default(),
+        };
+        let mut roles = self.stage_roles(&record.reading, searched, record.first.is_access);
+        roles.ids.extend(record.first.id.take().map(|id| (String::new(), id)));
+        if roles.is_failed_outcome {
+            record.entry.offer_level(Level::of(Severity::ERROR), Evidence::Guess);
+        }
 
         let plain = record.text(input, |line, _| input.text[line.first_byte()..line.end].into());
         let sent = matches!(message.kind, Kind::Entry | Kind::Body).then(|| record.sent(input));
@@ -332,6 +394,7 @@ impl LineReader<'_> {
             severity_text: level.map_or("", |level| level.text()),
             body: record.entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
             bytes: if self.has_size_limit() { record.bytes } else { 0 },
+            format_ids: &roles.ids,
             read: Some(ReadLog {
                 message: record.entry.text().unwrap_or_default(),
                 searched: &searched,
@@ -339,7 +402,7 @@ impl LineReader<'_> {
                 is_row,
                 head: input
                     .text
-                    .get(first.inner..first.inner + record.head_bytes)
+                    .get(first.inner..first.inner + record.first.head_bytes)
                     .unwrap_or_default(),
                 earlier: record.earlier.as_deref(),
                 original,
@@ -355,6 +418,14 @@ impl LineReader<'_> {
         if !self.rows.append(place, &raw) {
             return;
         }
+        record.reading.count(SourceCounts {
+            records: 1,
+            fitting: u64::from(!record.first.is_odd),
+            with_time: u64::from(record.entry.time.is_some()),
+            without_zone: u64::from(lacks_zone),
+            with_level: u64::from(level.is_some()),
+            with_id: u64::from(self.rows.has_last_id),
+        });
         // A stack trace goes on behind an empty line.
         let source = record.source.filter(|_| !plain.trim_start().is_empty());
         if let Some((source, end)) = source.zip(record.open) {

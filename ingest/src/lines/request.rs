@@ -24,7 +24,12 @@ impl LineReader<'_> {
         }
         let result = self.rows.finish(&self.budget, self.previewed.unwrap_or_default());
         let boundaries = self.review.map(|review| review.boundaries).unwrap_or_default();
-        Ok(DecodeResult { continued: self.continued, boundaries, ..result })
+        Ok(DecodeResult {
+            continued: self.continued,
+            boundaries,
+            sources: self.sources.finish(),
+            ..result
+        })
     }
 }
 

@@ -8,11 +8,10 @@ use super::input::Framing;
 use super::input_reader::{Around, Decision, InputReader};
 use super::join::{self, Tagged};
 use super::open_end::OpenEnd;
-use super::opening::SOURCE_HASHER;
+use super::unordered::SOURCE_HASHER;
 use crate::boundaries::{Boundary, Doubt};
 use crate::decode::DecodeError;
 use crate::ids::FoundIds;
-use crate::line_formats::CompiledFormat;
 
 impl<'t> InputReader<'_, '_, 't> {
     /// Notes how the envelope of a piece is written.
@@ -52,7 +51,7 @@ impl<'t> InputReader<'_, '_, 't> {
         let message = self.input.message(around.lines.first.number);
         let is_stated = around.entry.grounds.time == Evidence::Stated && !message.may_be_late;
         let open = self.record_before(around).and_then(|record| record.open);
-        let has_heads = self.sources[around.source].form.has_heads;
+        let has_heads = around.reading.format.has_heads();
         let is_inside = !is_new_envelope && open.is_some_and(|it| has_heads || it.tail.is_trace());
         let doubt = if is_stated && !is_inside { Doubt::Strong } else { Doubt::Moderate };
         self.input.framing == Framing::Messages && self.review_boundary(around, false, doubt)
@@ -63,7 +62,6 @@ impl<'t> InputReader<'_, '_, 't> {
         &mut self,
         around: &Around<'t>,
         text: &'x str,
-        format: Option<&'t CompiledFormat>,
         decision: Decision<'x>,
     ) -> Result<Decision<'x>, DecodeError> {
         let Some(open) = self.record_before(around).and_then(|record| record.open) else {
@@ -71,7 +69,7 @@ impl<'t> InputReader<'_, '_, 't> {
         };
         let doubt = match &decision {
             Decision::Begin(parsed) if parsed.is_record() => return Ok(decision),
-            _ if format.is_some_and(|format| format.first_line.is_some()) => Doubt::Slight,
+            _ if around.reading.format.first_line.is_some() => Doubt::Slight,
             Decision::Begin(_) => self.doubt_of_start(around, text, open),
             Decision::Join(_) => self.doubt_of_join(text, open),
         };
@@ -79,7 +77,9 @@ impl<'t> InputReader<'_, '_, 't> {
         let begins = matches!(decision, Decision::Begin(_));
         match (begins, self.review_boundary(around, begins, doubt)) {
             (true, false) => Ok(Decision::Join(text)),
-            (false, true) => self.texts(around.source, format).parse(text).map(Decision::Begin),
+            (false, true) => {
+                self.texts(around.source, &around.reading).parse(text).map(Decision::Begin)
+            }
             _ => Ok(decision),
         }
     }
@@ -90,7 +90,7 @@ impl<'t> InputReader<'_, '_, 't> {
         if !is_near || self.may_follow(around, text, open.tail, open.time) {
             return Doubt::Slight;
         }
-        let is_plain = self.sources[around.source].form.has_heads
+        let is_plain = around.reading.format.has_heads()
             && open.plain_lines_left > 0
             && is_at_once(open.time, around.entry.time)
             && !self.names_id(text);

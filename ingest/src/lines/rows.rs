@@ -18,16 +18,15 @@ use super::envelope::workload_of;
 use super::fields::{Field, FieldValue};
 use super::identity::RequestIdentity;
 use super::join::{exception_type, has_trace};
-use super::opening::SOURCE_HASHER;
 use super::pod_names::PodNames;
 use super::sender::{Sender, resource_with};
 use super::service_keys::{Place, UNKNOWN_SERVICE, keys_in};
-use super::unordered::hash_json;
+use super::unordered::{SOURCE_HASHER, hash_json};
 use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
-use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds};
+use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds, without_label};
 use crate::open_records::{EarlierPart, OpenRow, Stage, whole_text};
-use crate::redaction::TableRows;
+use crate::redaction::{TableRows, redact_messages};
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
 /// The resource of the following records: typed JSON, the service, and the ids in its attributes.
@@ -101,6 +100,8 @@ pub(crate) struct RawLog<'a> {
     pub(crate) dropped_attributes_count: u32,
     /// The size of the record in the request.
     pub(crate) bytes: usize,
+    /// The request ids that the format of its source names, with their keys.
+    pub(crate) format_ids: &'a [(String, String)],
     /// What the reader of lines adds, if it has made the record.
     pub(crate) read: Option<ReadLog<'a>>,
 }
@@ -182,6 +183,8 @@ pub(crate) struct LogAppender<'d> {
     pub(super) table_rows: TableRows,
     /// Records that got the arrival time because they have no time.
     pub(super) without_time: usize,
+    /// Whether the last row has a request id or a trace id.
+    pub(super) has_last_id: bool,
     pub(crate) identity: RequestIdentity,
 }
 
@@ -198,7 +201,7 @@ impl<'d> LogAppender<'d> {
             decoder,
             arrival: request.arrival,
             retention: crate::notes::retention_of(request, &decoder.settings.retention),
-            uses_all_names: !crate::notes::is_of_older_reader(request),
+            uses_all_names: !crate::notes::has_one_name(request),
             default_service: request.service.as_deref(),
             origin: Rc::default(),
             named_resources: HashMap::default(),
@@ -208,6 +211,7 @@ impl<'d> LogAppender<'d> {
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
             without_time: 0,
+            has_last_id: false,
             identity: RequestIdentity::default(),
         }
     }
@@ -310,6 +314,7 @@ impl<'d> LogAppender<'d> {
         }
 
         let ids = self.find_ids(raw);
+        self.has_last_id = ids.request_id.is_some() || ids.trace_id.is_some();
         let severity = severity(raw.severity_number, raw.severity_text);
         if let Some(read) = raw.read {
             if let Some(text) = read.original {
@@ -440,12 +445,27 @@ impl<'d> LogAppender<'d> {
         if let Some((ValueKind::Map, json)) = raw.body {
             finder.json_keys(json, &mut found);
         }
+        for (key, id) in raw.format_ids.iter().filter(|it| !self.would_redact(it)) {
+            found.take_of_format(if key.is_empty() { without_label(id) } else { id });
+        }
         let Some(earlier) = raw.read.and_then(|read| read.earlier) else {
             return found.resolve(raw.trace_id, raw.span_id);
         };
         earlier.request_ids.iter().for_each(|id| found.inherit(id));
         let trace_id = raw.trace_id.or(earlier.trace_id.map(TraceId));
         found.resolve(trace_id, raw.span_id.or(earlier.span_id.map(SpanId)))
+    }
+
+    /// Whether redaction replaces a part of a value. It spares the ids of a record, so such a value
+    /// must not become one.
+    fn would_redact(&self, (key, value): &(String, String)) -> bool {
+        let rules = &self.decoder.settings.policy.redaction;
+        rules.is_on() && {
+            let pair = format!("{key}={value}");
+            let mut redacted = pair.clone();
+            redact_messages(rules, &self.decoder.ids, [&mut redacted]);
+            redacted != pair
+        }
     }
 
     /// The records in the order of the request. `lines` has nothing, or a text for each row.
@@ -478,6 +498,8 @@ impl<'d> LogAppender<'d> {
             table_rows: self.table_rows,
             continued: Vec::new(),
             boundaries: Vec::new(),
+            sources: Vec::new(),
+            formats: String::new(),
         }
     }
 }

@@ -26,7 +26,7 @@ use super::entry::is_record;
 use super::fields::{Field, FieldValue};
 use super::json::{self, Object};
 use super::key_choice::{Candidate, listed_candidates};
-use super::opening::SOURCE_HASHER;
+use super::unordered::SOURCE_HASHER;
 use crate::decode::{DecodeBudget, DecodeError};
 
 /// Services share so many trees, of about this size each.

@@ -113,6 +113,8 @@ impl<'d> SpanAppender<'d> {
             table_rows: TableRows::default(),
             continued: Vec::new(),
             boundaries: Vec::new(),
+            sources: Vec::new(),
+            formats: String::new(),
         }
     }
 }

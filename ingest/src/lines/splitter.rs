@@ -40,7 +40,7 @@ pub(super) struct Splitter<'t> {
     text: &'t str,
     times: &'t TimestampParser<'t>,
     /// The line format of the input's service.
-    format: Option<&'t CompiledFormat>,
+    format: &'t CompiledFormat,
     shapes: ShapeReader<'t>,
     /// Whether the input is a backlog.
     is_late: bool,
@@ -72,7 +72,7 @@ impl<'t> Splitter<'t> {
     pub(super) fn new(
         input: &'t Input<'t>,
         times: &'t TimestampParser<'t>,
-        format: Option<&'t CompiledFormat>,
+        format: &'t CompiledFormat,
         shapes: &'t ShapeTree,
         is_late: bool,
     ) -> Splitter<'t> {
@@ -176,7 +176,7 @@ impl<'t> Splitter<'t> {
         let start = line.end - text.len();
         let is_whole = is_object || message.is_event || message.kind == Kind::Syslog;
         let may_go_on = !is_whole && !self.times.is_of_earlier_version;
-        let is_configured = || !is_object && self.format.is_some_and(|format| format.matches(text));
+        let is_configured = || !is_object && self.format.matches(text);
         let (read, shape) = match text.starts_with('{') && !is_configured() {
             true => {
                 self.shapes.object(if may_go_on { &self.text[start..] } else { text }, budget)?
@@ -336,7 +336,7 @@ impl<'t> Splitter<'t> {
     fn line(&mut self, line: Line, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
         let text = &self.text[line.start..line.end];
         let message = self.input.message(line.number);
-        let is_configured = self.format.is_some_and(|format| format.matches(text));
+        let is_configured = self.format.matches(text);
         let is_of_runtime = message.carrier >= Some(Carrier::Runtime);
         let accepts = |envelope: &Envelope<'t>| {
             (!is_configured || envelope.name == CRI)
@@ -401,7 +401,7 @@ impl<'t> Splitter<'t> {
         budget: &mut DecodeBudget,
     ) -> Result<(), DecodeError> {
         let OpenLine { lines, entry, opened, text } = &mut line;
-        let has_format = self.format.is_some_and(|format| format.matches(text));
+        let has_format = self.format.matches(text);
         let accepts = |envelope: &Envelope<'_>| envelope.sign == Sign::Certain && !has_format;
         let mut within = entry.without_fields();
         let nested = opening::open(text, accepts, &mut within, self.times);
@@ -428,9 +428,7 @@ impl<'t> Splitter<'t> {
         let OpenLine { lines, entry, opened, text } = line;
         let content = match text {
             Cow::Borrowed(text)
-                if opened.inner > 0
-                    && text.starts_with('{')
-                    && !self.format.is_some_and(|format| format.matches(text)) =>
+                if opened.inner > 0 && text.starts_with('{') && !self.format.matches(text) =>
             {
                 match self.shapes.object(text, budget)? {
                     (Object::Read(fields, end), shape) if text[end..].trim().is_empty() => {
@@ -451,7 +449,7 @@ impl<'t> Splitter<'t> {
         let message = self.input.message(line.number);
         let is_of_file = !message.is_event && message.kind != Kind::Syslog && !text.contains('\n');
         let has_tables = self.finds_tables && (self.is_body() || !self.times.is_of_earlier_version);
-        if !is_of_file || !has_tables || self.format.is_some_and(CompiledFormat::describes_lines) {
+        if !is_of_file || !has_tables || self.format.describes_lines() {
             return false;
         }
         if self.directive(line, text) {

@@ -1,7 +1,7 @@
 //! Finds the message within a body that has no stored place: that of a log in shard format 6 or
 //! before, or one that redaction has rewritten.
 //!
-//! The body is read alone, without the form of its source and the settings. It may also be a
+//! The body is read alone, without the format of its source. It may also be a
 //! message already, so only what no sentence has is taken off.
 
 use std::borrow::Cow;
@@ -14,8 +14,9 @@ use super::carrier::{self, Carrier};
 use super::entry::{Entry, Level, stated_level, stated_time};
 use super::envelope::{self, Sign};
 use super::head::Head;
+use super::head_shape::Token;
 use super::join::Tagged;
-use super::settled::{SourceForm, Token};
+use super::source_reading::SourceReading;
 use super::text::{Parsed, TextReader};
 use crate::decode::DecodeBudget;
 use crate::settings::IngestSettings;
@@ -35,8 +36,7 @@ pub(crate) fn message_of_body(body: &str) -> Cow<'_, str> {
     let mut reader = TextReader {
         times: &times,
         budget: &mut DecodeBudget::new(&SETTINGS, text.len()),
-        form: &SourceForm::default(),
-        format: None,
+        source: &SourceReading::default(),
         last_access: &mut 0,
     };
     reader.message_of_lines(&text, 0).map_or(text, Cow::Owned)

@@ -10,11 +10,10 @@ use super::groups::is_ids;
 use super::head::{self, Head};
 use super::json::{Object, object};
 use super::key_choice::SourceKeys;
-use super::settled::SourceForm;
 use super::shapes::{Shape, ShapeReader, ShapeTree};
+use super::source_reading::SourceReading;
 use super::{forms, join, pairs};
-use crate::decode::{DecodeBudget, DecodeError};
-use crate::line_formats::CompiledFormat;
+use crate::decode::{DecodeBudget, DecodeError, Decoder};
 use crate::timestamps::TimestampParser;
 
 /// What a text is. Whether it begins a record is decided from this, before it is taken.
@@ -61,13 +60,24 @@ impl Parsed<'_> {
 pub(super) struct TextReader<'r> {
     pub(super) times: &'r TimestampParser<'r>,
     pub(super) budget: &'r mut DecodeBudget,
-    pub(super) form: &'r SourceForm,
-    pub(super) format: Option<&'r CompiledFormat>,
+    pub(super) source: &'r SourceReading,
     /// The access form that fitted last, which is tried first.
     pub(super) last_access: &'r mut usize,
 }
 
 impl TextReader<'_> {
+    /// Calls `read` with a reader for a text of this size, which has only the general rules.
+    pub(super) fn with_defaults<T>(
+        decoder: &Decoder,
+        times: &TimestampParser<'_>,
+        bytes: usize,
+        read: impl FnOnce(&mut TextReader<'_>) -> T,
+    ) -> T {
+        let (budget, source) =
+            (&mut DecodeBudget::new(&decoder.settings, bytes), &Default::default());
+        read(&mut TextReader { times, budget, source, last_access: &mut 0 })
+    }
+
     /// Reads a text into an entry that holds what its envelopes say.
     pub(super) fn read<'t>(
         &mut self,
@@ -81,9 +91,9 @@ impl TextReader<'_> {
         })
     }
 
-    /// Tells what a text is: by the settings, else by the settled form, else by the text alone.
+    /// Tells what a text is: by the format of its source, else by the text alone.
     pub(super) fn parse<'t>(&mut self, text: &'t str) -> Result<Parsed<'t>, DecodeError> {
-        if let Some(entry) = self.format.and_then(|format| format.read(text, self.times)) {
+        if let Some(entry) = self.source.format.read(text, self.times) {
             return Ok(Parsed::Configured(entry));
         }
         if text.trim_start().starts_with('{')
@@ -98,11 +108,9 @@ impl TextReader<'_> {
         let first_word =
             &text[..memchr::memchr2(b' ', b'\n', text.as_bytes()).unwrap_or(text.len())];
         let has_pairs = first_word.split_once('=').is_some_and(|(key, _)| is_key(key));
-        let read_head = || head::read(text, &self.form.head, self.times);
-        let head = match (self.form.head.is_complete() && !has_pairs).then(read_head) {
-            Some(head) if head.is_complete() && self.form.head.begins_with(&head.shape) => {
-                return Ok(Parsed::Message(head));
-            }
+        let may_have_head = !has_pairs || self.source.format.stated.layouts.is_some();
+        let head = match may_have_head.then(|| self.head_by_layout(text)).flatten() {
+            Some(head) if head.is_complete() || has_pairs => return Ok(Parsed::Message(head)),
             head => head,
         };
         // Rails puts the id of the request before its lines.
@@ -121,7 +129,31 @@ impl TextReader<'_> {
             .then(|| pairs::line(text.trim_end()))
             .flatten()
             .or_else(|| pairs::labelled(text.trim_end()));
-        Ok(fields.map_or_else(|| Parsed::Message(head.unwrap_or_else(read_head)), Parsed::Pairs))
+        Ok(fields.map_or_else(|| Parsed::Message(self.complete(text, head)), Parsed::Pairs))
+    }
+
+    fn head_by_layout<'t>(&self, text: &'t str) -> Option<Head<'t>> {
+        let mut head =
+            self.source.format.layouts.iter().find_map(|it| it.read(text, self.times))?;
+        head.end = text.len() - text[head.end..].trim_start_matches([' ', '\t']).len();
+        Some(head)
+    }
+
+    /// Applies the general rules where no layout has found a level. A source without levels may
+    /// still mark its errors.
+    fn complete<'t>(&self, text: &'t str, of_layout: Option<Head<'t>>) -> Head<'t> {
+        let general = || head::read(text, self.source.format.is_of_logger(), self.times);
+        let Some(mut head) = of_layout else { return general() };
+        if head.level.is_some() || head.time.is_none() {
+            return head;
+        }
+        let general = general();
+        if general.time.is_none() {
+            head.level = head::guess(&text[head.end..], self.times).level;
+        } else if general.level.is_some() && general.end >= head.end {
+            return Head { is_of_layout: true, ..general };
+        }
+        head
     }
 
     /// The same for a text that may be an object of a known shape.
@@ -130,8 +162,8 @@ impl TextReader<'_> {
         text: &'t str,
         shapes: &'t ShapeTree,
     ) -> Result<Parsed<'t>, DecodeError> {
-        if self.format.is_none()
-            && text.starts_with('{')
+        if text.starts_with('{')
+            && !self.source.format.matches(text)
             && let (Object::Read(fields, end), shape) =
                 ShapeReader::new(shapes).object(text, self.budget)?
             && end == text.len()
@@ -151,10 +183,10 @@ impl TextReader<'_> {
         match parsed {
             Parsed::Configured(inner) if inner.body.is_none() => {
                 // The format has only a time; a head and a message follow it.
-                let rest = self.format.map_or(text, |format| format.behind_time(text));
+                let rest = self.source.format.behind_time(text);
                 entry.absorb(inner, Evidence::Stated);
-                let head = head::read(rest, &self.form.head, self.times);
-                entry.take_message(rest, head, self.form, self.times, self.budget)?;
+                let head = head::read(rest, false, self.times);
+                entry.take_message(rest, head, self.source, self.times, self.budget)?;
             }
             Parsed::Configured(inner) => entry.absorb(inner, Evidence::Stated),
             Parsed::Object(fields, shape) => self.take_object(fields, shape, entry),
@@ -173,8 +205,12 @@ impl TextReader<'_> {
             }
             Parsed::Message(head) => {
                 let message = join::untagged(text, head.end);
-                entry.take_message(text, head, self.form, self.times, self.budget)?;
-                entry.take_outcome(message);
+                entry.take_message(text, head, self.source, self.times, self.budget)?;
+                // Go's net/http logs the panic of a handler as `http: panic serving ADDR: why`.
+                let (first, rest) = message.split_once(' ').unwrap_or_default();
+                if first.ends_with(':') && rest.starts_with("panic serving ") {
+                    entry.offer_level(Level::of(Severity::ERROR), Evidence::Guess);
+                }
                 if join::is_rust_panic(text) {
                     entry.offer_level(Level::of(Severity::FATAL), Evidence::Guess);
                 }
@@ -208,18 +244,17 @@ impl TextReader<'_> {
         shape: Option<&Shape>,
         entry: &mut Entry<'t>,
     ) {
-        if let Some(time) = self.format.and_then(|format| format.time_in(&fields, self.times)) {
+        if let Some(time) = self.source.format.time_in(&fields, self.times) {
             entry.offer_time(time, Evidence::Stated);
         }
         // `service=db action=restart` is a message, and takes no line from its envelope's service.
         let is_record = || shape.map_or_else(|| entry::is_record(&fields), |it| it.is_record);
         let is_message = entry.service.is_some() && !is_record();
         let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
-        let named = self.format.map(|format| &format.keys);
-        let listed = shape.map(|shape| &*shape.candidates).filter(|_| named.is_none());
+        let named = Some(&self.source.named_keys);
+        let listed = shape.map(|shape| &*shape.candidates);
         let is_of_earlier_version = self.times.is_of_earlier_version;
-        let keys =
-            SourceKeys { votes: Some(&self.form.keys), named, listed, is_of_earlier_version };
+        let keys = SourceKeys { named, listed, is_of_earlier_version };
         entry.take_fields(fields, Weight { service, keys, ..Weight::WITHIN }, self.times);
     }
 }

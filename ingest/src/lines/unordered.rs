@@ -2,7 +2,9 @@
 //! in another order each time (go.dev/ref/spec, "For statements with range clause").
 
 use super::fields::{Field, FieldValue};
-use super::opening::SOURCE_HASHER;
+
+/// Makes the keys of sources.
+pub(super) const SOURCE_HASHER: ahash::RandomState = ahash::RandomState::with_seeds(1, 2, 3, 4);
 
 /// Hashes a set of fields.
 pub(super) fn hash_fields<'f>(fields: impl Iterator<Item = &'f Field<'f>>) -> u64 {

@@ -143,7 +143,7 @@ impl Ingest {
         let mut all = KafkaRejections::default();
         for KafkaRejections { reason, letters } in stored {
             all.reason = all.reason.or(reason);
-            if !self.settings().policy.redaction.is_on() {
+            if !self.decoder().settings.policy.redaction.is_on() {
                 all.letters.extend(letters);
             }
         }

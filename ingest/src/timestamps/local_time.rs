@@ -6,6 +6,8 @@
 //! 2026-12-01T10:00:00.125Z stdout F 2026-12-01 18:00:00.123 INFO ...    stands at 10:00:00.123Z
 //! ```
 
+use std::ops::RangeInclusive;
+
 use needle_storage::model::UnixNanos;
 
 use super::TimestampParser;
@@ -20,6 +22,8 @@ const EARLY_NS_MAX: i64 = 2 * SECOND_NS;
 const PROMPT_NS_MAX: i64 = 5 * SECOND_NS;
 /// The delay of a line where the offset is beyond doubt: programs buffer their output.
 const DELAY_NS_MAX: i64 = 300 * SECOND_NS;
+/// How fast the clock of a host west of UTC may be. Its lines also look like late ones.
+const FAST_WEST_NS_MAX: i64 = 60 * SECOND_NS;
 /// The offsets of zones reach from -12 to +14 hours.
 const WEST_QUARTERS_MAX: i64 = 12 * 4;
 const EAST_QUARTERS_MAX: i64 = 14 * 4;
@@ -40,6 +44,23 @@ fn difference(time: UnixNanos, envelope: UnixNanos) -> (i64, i64) {
     let ahead = time.since(envelope);
     let quarters = ahead.saturating_add(QUARTER_NS / 2).div_euclid(QUARTER_NS);
     (quarters, quarters.saturating_mul(QUARTER_NS).saturating_sub(ahead))
+}
+
+fn is_zone(quarters: i64) -> bool {
+    (-WEST_QUARTERS_MAX..=EAST_QUARTERS_MAX).contains(&quarters)
+        && (quarters % 4 == 0 || ODD_QUARTERS.contains(&quarters))
+}
+
+/// The offset of the zone in which a clock shows a moment, in seconds. The clock may have been read
+/// so many seconds before that moment.
+pub(crate) fn zone_offset(
+    clock: UnixNanos,
+    moment: UnixNanos,
+    delay_seconds: RangeInclusive<i64>,
+) -> Option<i32> {
+    let (quarters, delay) = difference(clock, moment);
+    let fits = is_zone(quarters) && delay_seconds.contains(&(delay / SECOND_NS));
+    fits.then(|| (quarters * 900) as i32)
 }
 
 /// Whether a time is that of its envelope, apart from a small delay.
@@ -74,14 +95,14 @@ impl TimestampParser<'_> {
         let is_known = quarters == 0 || quarters == clock.quarters;
         let offset =
             || quarters + i64::from(offset_seconds.unwrap_or_else(|| self.offset_at(time))) / 900;
-        let is_zone = |offset: i64| offset % 4 == 0 || ODD_QUARTERS.contains(&offset);
         let is_west = || {
             let offset = offset();
             offset >= -WEST_QUARTERS_MAX && (offset > 0 || is_zone(offset))
         };
         // The arrival is from the clock of another machine.
-        let may_be_fast = self.stamped().is_none() && quarters > 0 && is_zone(offset());
-        let early_max = if may_be_fast { CLOCKS_NS } else { EARLY_NS_MAX };
+        let may_be_fast = self.stamped().is_none() && quarters != 0 && is_zone(offset());
+        let fast_max = if quarters > 0 { CLOCKS_NS } else { FAST_WEST_NS_MAX };
+        let early_max = if may_be_fast { fast_max } else { EARLY_NS_MAX };
         let fits = (-early_max..=DELAY_NS_MAX).contains(&delay)
             && match quarters {
                 _ if is_known => true,

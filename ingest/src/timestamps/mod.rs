@@ -1,7 +1,8 @@
-//! Times as logs write them. A time without a zone is of the zone that the sender names, else UTC.
-//! One without a year or a date is the latest such time that fits the order of the lines and is not
-//! after the arrival of the request. If one without a year seems to lie some hours ahead, it was
-//! written in a zone east of UTC, and the hours are taken off.
+//! Times as logs write them. A time without a zone is of the zone that the sender or the format of
+//! its source names, else UTC. One without a year or a date is the latest such time that fits the
+//! order of the lines and is not after the arrival of the request. If one without a year and a
+//! known zone seems to lie some hours ahead, it was written east of UTC, and the hours are taken
+//! off.
 //!
 //! `written` reads the common forms, and `localized` those of other languages. `zone_words` decides
 //! whether a word behind the clock is a zone, and `lone_clock` whether a clock without a date is a
@@ -10,6 +11,7 @@
 //! forward is read by the offset before the change.
 
 mod clock;
+mod date_order;
 mod local_time;
 mod localized;
 mod lone_clock;
@@ -22,22 +24,22 @@ mod years;
 mod zone_words;
 mod zones;
 
-use std::cell::{Cell, OnceCell};
-use std::sync::{Arc, LazyLock};
+use std::cell::{Cell, OnceCell, RefCell};
+use std::sync::Arc;
 
 use jiff::civil::DateTime;
-use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::tz::{AmbiguousOffset, TimeZone};
 use needle_storage::RawRequest;
 use needle_storage::model::UnixNanos;
-use regex::Regex;
 
-pub(crate) use self::local_time::LocalClock;
-use self::partial::{Arrangement, Order, Step};
+pub(crate) use self::local_time::{LocalClock, zone_offset};
+use self::partial::{Order, Step};
 use self::parts::{Written, WrittenDate};
 use self::repeated_hour::Fold;
 use self::years::Years;
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
+use crate::line_formats::{CompiledFormat, DateOrder, zone_of};
 use crate::notes;
 
 /// A time at the begin of a text.
@@ -58,9 +60,8 @@ pub(crate) struct TimestampParser<'t> {
     /// they have ids, and some may be deleted. Each step of the reader can ask here.
     pub(crate) is_of_earlier_version: bool,
     /// Of times that carry none.
-    zone: TimeZone,
-    /// Whether the request told it.
-    zone_is_told: bool,
+    zone: RefCell<TimeZone>,
+    zone_origin: Cell<ZoneOrigin>,
     /// All lines of the request: their order tells the years and days that are not written.
     lines: &'t str,
     /// No line is later: the arrival, or the end that the lines name.
@@ -70,17 +71,35 @@ pub(crate) struct TimestampParser<'t> {
     /// How far times without a year would lie ahead: so far east of the assumed zone is theirs.
     ahead_ns: Cell<u64>,
     /// How dates like 05/06/2026 are written in these lines.
-    arrangement: Cell<Option<Arrangement>>,
+    date_order: Cell<Option<DateOrder>>,
     /// The time that an envelope gives the text within it.
     envelope: Cell<Option<UnixNanos>>,
     seen: Seen,
+}
+
+/// What names the zone of times that carry none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ZoneOrigin {
+    Nothing,
+    LearnedFormat,
+    StatedFormat,
+    /// The request, or the time itself.
+    Sender,
+}
+
+/// A time that names no zone, and that nobody has stated one for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AssumedTime {
+    pub(crate) time: UnixNanos,
+    /// What its clock shows, as if that were UTC. None if it has no date.
+    pub(crate) clock: Option<UnixNanos>,
 }
 
 /// What the times that were read so far have shown.
 #[derive(Clone, Debug, Default)]
 struct Seen {
     /// The last time whose zone was assumed.
-    assumed: Cell<Option<UnixNanos>>,
+    assumed: Cell<Option<AssumedTime>>,
     /// What stands behind the clocks of the lines.
     zone_uses: OnceCell<Arc<ZoneUses>>,
     /// Whether most times of the lines have `AM` or `PM`.
@@ -101,9 +120,10 @@ impl<'t> TimestampParser<'t> {
                 .ok_or_else(|| DecodeError::Zone(name.chars().take(ZONE_SHOWN_MAX).collect()))?,
             None => TimeZone::UTC,
         };
+        let origin = request.timezone.as_ref().map_or(ZoneOrigin::Nothing, |_| ZoneOrigin::Sender);
         Ok(TimestampParser {
-            zone,
-            zone_is_told: request.timezone.is_some(),
+            zone: zone.into(),
+            zone_origin: origin.into(),
             is_of_earlier_version: notes::is_of_earlier_version(request),
             ..TimestampParser::at(request.arrival)
         })
@@ -114,13 +134,13 @@ impl<'t> TimestampParser<'t> {
         TimestampParser {
             arrival,
             is_of_earlier_version: false,
-            zone: TimeZone::UTC,
-            zone_is_told: false,
+            zone: TimeZone::UTC.into(),
+            zone_origin: ZoneOrigin::Nothing.into(),
             lines: "",
             end: Cell::new(arrival),
             orders: Default::default(),
             ahead_ns: Cell::default(),
-            arrangement: Cell::default(),
+            date_order: Cell::default(),
             envelope: Cell::default(),
             seen: Seen::default(),
         }
@@ -142,6 +162,32 @@ impl<'t> TimestampParser<'t> {
         let result = read();
         self.envelope.set(outer);
         result
+    }
+
+    /// Reads times in the zone and the order of dates that a format has.
+    pub(crate) fn in_format<T>(&self, format: &CompiledFormat, read: impl FnOnce() -> T) -> T {
+        let origin = match format.stated.timezone {
+            Some(_) => ZoneOrigin::StatedFormat,
+            None => ZoneOrigin::LearnedFormat,
+        };
+        let zone = format.zone.as_ref().filter(|_| origin >= self.zone_origin.get());
+        let outer_zone =
+            zone.map(|zone| (self.zone.replace(zone.clone()), self.zone_origin.replace(origin)));
+        let outer_order = format.parts.date_order.map(|it| self.date_order.replace(Some(it)));
+        let result = read();
+        if let Some((zone, origin)) = outer_zone {
+            self.zone.replace(zone);
+            self.zone_origin.set(origin);
+        }
+        if let Some(order) = outer_order {
+            self.date_order.set(order);
+        }
+        result
+    }
+
+    /// Whether something names the zone of times that carry none.
+    fn knows_zone(&self) -> bool {
+        self.zone_origin.get() > ZoneOrigin::Nothing
     }
 
     /// Takes what a header of the W3C's format says of the lines: when they begin (`Date`), or end
@@ -202,20 +248,24 @@ impl<'t> TimestampParser<'t> {
     /// The instant of the time that `text` begins with.
     fn place(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         let time = self.place_in_zone(text, written)?;
-        if !matches!(written.date, WrittenDate::MonthDay(..)) {
+        if !matches!(written.date, WrittenDate::MonthDay(..)) || self.has_zone(written) {
             return Some(time);
         }
 
-        // A date without a year that is still ahead comes from a wrong clock or zone.
+        // A date without a year that is still ahead comes from a zone further east.
         let present = self.arrival.max(self.envelope.get().unwrap_or(self.arrival));
-        Some(UnixNanos(time.0.saturating_sub(partial::zone_ahead_ns(time, present))))
+        let past = UnixNanos(time.0.saturating_sub(partial::zone_ahead_ns(time, present)));
+        let assumed = self.seen.assumed.get().filter(|assumed| assumed.time == time);
+        self.seen.assumed.set(assumed.map(|assumed| AssumedTime { time: past, ..assumed }));
+        Some(past)
     }
 
     /// Reads a time in the zone that it names, or that its envelope or its request shows.
     fn place_in_zone(&self, text: &str, written: &Written) -> Option<UnixNanos> {
         let area = written.area.and_then(|area| TimeZone::get(text.get(area..written.end)?).ok());
         if let Some(zone) = area {
-            let parser = TimestampParser { zone, zone_is_told: true, ..self.clone() };
+            let zone_origin = ZoneOrigin::Sender.into();
+            let parser = TimestampParser { zone: zone.into(), zone_origin, ..self.clone() };
             let time = parser.in_order(written, parser.time_of(text, written)?);
             self.seen.last_in_fold.set(parser.seen.last_in_fold.get());
             return Some(time);
@@ -231,17 +281,29 @@ impl<'t> TimestampParser<'t> {
         if has_zone {
             return Some(time);
         }
-        if self.zone_is_told {
-            return Some(self.in_order(written, time));
-        }
         let time = match (self.envelope.get(), written.lacks_year()) {
+            _ if self.knows_zone() => self.in_order(written, time),
             (Some(envelope), true) => {
                 UnixNanos(time.0.saturating_sub(partial::zone_ahead_ns(time, envelope)))
             }
             _ => time,
         };
-        self.seen.assumed.set(Some(time));
+        if self.zone_origin.get() <= ZoneOrigin::LearnedFormat {
+            self.seen.assumed.set(Some(AssumedTime { time, clock: self.clock_of(written, time) }));
+        }
         Some(time)
+    }
+
+    /// What the clock of a time shows, before a zone or a guess has moved it.
+    fn clock_of(&self, written: &Written, time: UnixNanos) -> Option<UnixNanos> {
+        const DAY_SECONDS: i64 = 86_400;
+        let offset = if self.knows_zone() { i64::from(self.offset_at(time)) } else { 0 };
+        let shown = i64::from(written.hour) * 3_600
+            + i64::from(written.minute) * 60
+            + i64::from(written.second);
+        let moved = (shown - offset - (time.0 / 1_000_000_000) as i64).rem_euclid(DAY_SECONDS);
+        let clock = time.saturating_add_signed((offset + moved) * 1_000_000_000);
+        (written.date != WrittenDate::None).then_some(clock)
     }
 
     /// Where a text begins in the lines, if it is a part of them.
@@ -255,8 +317,8 @@ impl<'t> TimestampParser<'t> {
         self.position(text).and_then(|at| self.lines.get(..at)).unwrap_or_default()
     }
 
-    /// The last time that was read as UTC only because nothing named its zone. It is returned once.
-    pub(crate) fn take_assumed(&self) -> Option<UnixNanos> {
+    /// The last time whose zone nobody has stated. It is returned once.
+    pub(crate) fn take_assumed(&self) -> Option<AssumedTime> {
         self.seen.assumed.take()
     }
 
@@ -283,47 +345,16 @@ impl<'t> TimestampParser<'t> {
             }
             WrittenDate::Numbers(..) => {
                 let numbers = written.date.numbers()?;
-                let kept = self
-                    .arrangement
-                    .get()
-                    .filter(|arrangement| arrangement.date(numbers).is_some());
-                let arrangement = kept.or_else(|| self.arrangement_of_lines(written))?;
-                self.arrangement.set(Some(arrangement));
-                arrangement.date(numbers)?
+                let kept = self.date_order.get().filter(|order| order.date(numbers).is_some());
+                let order = kept.or_else(|| self.date_order_of_lines(text, written))?;
+                self.date_order.set(Some(order));
+                order.date(numbers)?
             }
             WrittenDate::MonthDay(..) | WrittenDate::None => {
                 return self.time_of_partial(text, written);
             }
         };
         self.on(written, date)
-    }
-
-    /// The order of day, month and year by which all lines have a date, the lines are close to each
-    /// other, and the first is close to the arrival.
-    fn arrangement_of_lines(&self, first: &Written) -> Option<Arrangement> {
-        let of_lines = self.lines.lines().take(LINES_COMPARED_MAX).filter_map(partial::leading);
-        let numbers: Vec<[u16; 3]> =
-            of_lines.chain([*first]).filter_map(|written| written.date.numbers()).collect();
-        let today = self.local_days(self.arrival);
-        let fit = |arrangement: &Arrangement| {
-            let days = numbers
-                .iter()
-                .filter_map(|numbers| arrangement.date(*numbers))
-                .map(|(year, month, day)| partial::days(year, month, day));
-            let days: Vec<i64> = days.collect();
-            let (from, until) = (days.iter().min().copied()?, days.iter().max().copied()?);
-            Some((
-                numbers.len() - days.len(),
-                until > today + 1,
-                until - from,
-                (today - until).abs(),
-            ))
-        };
-        Arrangement::ALL
-            .into_iter()
-            .filter_map(|arrangement| Some((fit(&arrangement)?, arrangement)))
-            .min_by_key(|(fit, _)| *fit)
-            .map(|(_, it)| it)
     }
 
     fn time_of_partial(&self, text: &str, written: &Written) -> Option<UnixNanos> {
@@ -355,7 +386,7 @@ impl<'t> TimestampParser<'t> {
     /// Where the first partial time stands, so that the last of the lines is in the past.
     fn order_of_lines(&self, first: &Written, step: Step) -> Option<Order> {
         let today = self.local_days(self.end.get());
-        let latest = self.end.get().0.saturating_add(step.ahead_ns(self.has_zone(first)));
+        let latest = self.end.get().0.saturating_add(step.ahead_ns());
         let begin = Order { step, day: today, time: UnixNanos(0) };
         let mut last = begin.next(|date| self.at_date_or_year(first, date))?;
         let times = || {
@@ -387,7 +418,7 @@ impl<'t> TimestampParser<'t> {
     /// The offset of that zone, in seconds.
     fn offset_at(&self, time: UnixNanos) -> i32 {
         jiff::Timestamp::from_nanosecond(i128::from(time.0))
-            .map_or(0, |time| self.zone.to_offset(time).seconds())
+            .map_or(0, |time| self.zone.borrow().to_offset(time).seconds())
     }
 
     /// On the date, or on the day that is written in its year.
@@ -406,7 +437,8 @@ impl<'t> TimestampParser<'t> {
         if day > partial::days_in_month(year, month) {
             return None;
         }
-        let fixed = written.offset_seconds.or_else(|| (self.zone == TimeZone::UTC).then_some(0));
+        let zone = &*self.zone.borrow();
+        let fixed = written.offset_seconds.or_else(|| (*zone == TimeZone::UTC).then_some(0));
         if let Some(offset) = fixed {
             let clock = i64::from(written.hour) * 3600
                 + i64::from(written.minute) * 60
@@ -414,8 +446,8 @@ impl<'t> TimestampParser<'t> {
             let seconds = partial::days(year, month, day) * 86_400 + clock - i64::from(offset);
             let meant = written
                 .zone_name
-                .filter(|_| self.zone_is_told)
-                .and_then(|name| zones::offset_in(&self.zone, name, seconds));
+                .filter(|_| self.knows_zone())
+                .and_then(|name| zones::offset_in(zone, name, seconds));
             let seconds = seconds + meant.map_or(0, |meant| i64::from(offset - meant));
             return u64::try_from(seconds)
                 .ok()?
@@ -427,7 +459,7 @@ impl<'t> TimestampParser<'t> {
         let civil =
             DateTime::new(year as i16, month, day, hour, minute, second, written.nanos as i32)
                 .ok()?;
-        let readings = self.zone.to_ambiguous_timestamp(civil);
+        let readings = zone.to_ambiguous_timestamp(civil);
         // "Compatible" is by the offset before a change of clocks.
         let time = UnixNanos(u64::try_from(readings.compatible().ok()?.as_nanosecond()).ok()?);
         if let AmbiguousOffset::Fold { before, after } = readings.offset() {
@@ -447,30 +479,6 @@ pub(crate) fn lacks_year(line: &str) -> Option<bool> {
 const LINES_COMPARED_MAX: usize = 1000;
 /// Of the name of a zone that is none, so many characters are told.
 const ZONE_SHOWN_MAX: usize = 100;
-
-static OFFSET: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"^[+-]\d\d(?::?\d\d)?$").expect("the pattern is constant"));
-
-/// `Europe/Berlin`, `UTC`, `+01:00`.
-fn zone_of(name: &str) -> Option<TimeZone> {
-    // A plus that was not escaped arrives as a space.
-    let name = &*name.replace(' ', "+");
-    match name.as_bytes().first()? {
-        b'+' | b'-' => {
-            OFFSET.is_match(name).then(|| offset_of(name).map(TimeZone::fixed)).flatten()
-        }
-        _ => TimeZone::get(name).ok(),
-    }
-}
-
-fn offset_of(name: &str) -> Option<Offset> {
-    let digits: String = name.chars().filter(char::is_ascii_digit).collect();
-    let part = |range: std::ops::Range<usize>| {
-        digits.get(range).map_or(Some(0), |part| part.parse::<i32>().ok())
-    };
-    let seconds = part(0..2)? * 3600 + part(2..4)? * 60;
-    Offset::from_seconds(if name.starts_with('-') { -seconds } else { seconds }).ok()
-}
 
 /// The time of a number since the epoch in seconds, milli-, micro- or nanoseconds, told apart by
 /// its size: the borders lie in the year 5138 for the smaller unit and in 1973 for the larger one.

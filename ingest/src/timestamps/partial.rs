@@ -33,32 +33,6 @@ pub(super) enum Step {
     Year,
 }
 
-/// The order of the three numbers of a date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Arrangement {
-    YearMonthDay,
-    MonthDayYear,
-    DayMonthYear,
-}
-
-impl Arrangement {
-    pub(super) const ALL: [Arrangement; 3] =
-        [Arrangement::YearMonthDay, Arrangement::MonthDayYear, Arrangement::DayMonthYear];
-
-    /// The date that three numbers are, if they are one.
-    pub(super) fn date(self, [first, second, third]: [u16; 3]) -> Option<(i32, u8, u8)> {
-        let (year, month, day) = match self {
-            Arrangement::YearMonthDay => (first, second, third),
-            Arrangement::MonthDayYear => (third, first, second),
-            Arrangement::DayMonthYear => (third, second, first),
-        };
-        let year = i32::from(if year < 100 { year + 2000 } else { year });
-        let (month, day) = (u8::try_from(month).ok()?, u8::try_from(day).ok()?);
-        ((1..=12).contains(&month) && (1..=days_in_month(year, month)).contains(&day))
-            .then_some((year, month, day))
-    }
-}
-
 /// A partial time that was placed; the next is placed after it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Order {
@@ -75,9 +49,10 @@ impl Step {
 
     /// How far after the arrival the last line may lie.
     ///
-    /// A syslog line that seems some hours ahead was written today in another zone, not a year ago.
-    pub(super) fn ahead_ns(self, zone_is_known: bool) -> u64 {
-        (if self == Step::Year && !zone_is_known { ZONES_NS } else { CLOCKS_NS }) as u64
+    /// A syslog line that seems some hours ahead was written today, in another zone or by a wrong
+    /// clock, and not a year ago.
+    pub(super) fn ahead_ns(self) -> u64 {
+        (if self == Step::Year { ZONES_NS } else { CLOCKS_NS }) as u64
     }
 
     /// How far lines stand in disorder before it means that a year or a day has passed.

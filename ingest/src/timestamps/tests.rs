@@ -38,7 +38,7 @@ fn times_whose_zone_is_assumed_are_told() {
     let assumed = |timezone: Option<&str>, line: &str| {
         let times = reader(timezone, ARRIVAL).unwrap();
         let time = times.leading(line).unwrap().time;
-        times.take_assumed() == Some(time)
+        times.take_assumed().is_some_and(|it| it.time == time)
     };
     assert!(assumed(None, "2018-06-27 06:39:57.993 1900 DEBUG nova"));
     assert!(!assumed(Some("UTC"), "2018-06-27 06:39:57.993 1900 DEBUG nova"));
@@ -149,20 +149,21 @@ fn a_zone_is_that_of_times_that_carry_none() {
 }
 
 #[test]
-fn a_time_without_a_year_is_never_in_the_future() {
+fn a_time_without_a_year_is_ahead_only_by_a_fast_clock() {
     let cases = [
         // Written just now in Berlin, in Kathmandu, and in Los Angeles.
         ("Nov 20 12:59:58 host x", "2026-11-20T11:59:58Z"),
         ("Nov 20 17:44:59 host x", "2026-11-20T11:59:59Z"),
         ("Nov 20 03:59:58 host x", "2026-11-20T03:59:58Z"),
         ("Nov 21 03:00:00 host x", "2025-11-21T03:00:00Z"),
-        ("Nov 20 13:00:00 UTC host x", "2025-11-20T13:00:00Z"),
+        // A fast clock is more likely than a line that is a year old.
+        ("Nov 20 12:07:00 UTC host x", "2026-11-20T12:07:00Z"),
     ];
     for (line, time) in cases {
         assert_eq!(leading(line, ARRIVAL).map(|found| shown(found.time)).unwrap(), time);
     }
-    let told = reader(Some("UTC"), ARRIVAL).unwrap().leading("Nov 20 13:00:00 x").unwrap();
-    assert_eq!(shown(told.time), "2025-11-20T13:00:00Z");
+    let told = reader(Some("UTC"), ARRIVAL).unwrap().leading("Nov 20 12:07:00 x").unwrap();
+    assert_eq!(shown(told.time), "2026-11-20T12:07:00Z");
 }
 
 #[test]

@@ -91,7 +91,7 @@ impl TimestampParser<'_> {
         written: &Written,
         limit: UnixNanos,
     ) -> Option<(i32, UnixNanos)> {
-        let present = self.end.get().0.saturating_add(Step::Year.ahead_ns(self.has_zone(written)));
+        let present = self.end.get().0.saturating_add(Step::Year.ahead_ns());
         let limit = limit.min(UnixNanos(present));
         let (last_year, ..) = partial::date_of_days(self.local_days(limit) + 1);
         (last_year - LEAP_YEARS_APART_MAX..=last_year).rev().find_map(|year| {
@@ -101,6 +101,6 @@ impl TimestampParser<'_> {
     }
 
     pub(super) fn has_zone(&self, written: &Written) -> bool {
-        self.zone_is_told || written.offset_seconds.is_some()
+        self.knows_zone() || written.offset_seconds.is_some()
     }
 }

@@ -212,11 +212,12 @@ impl TimestampParser<'_> {
             WrittenDate::YearMonthDay(year, month, day) => partial::days(year, month, day) * 86_400,
             _ => (self.end.get().0 / 1_000_000_000) as i64,
         };
-        self.zone_is_told
+        let zone = &*self.zone.borrow();
+        self.knows_zone()
             && match word.name {
-                Some(name) => zones::offset_in(&self.zone, name, seconds).is_some(),
+                Some(name) => zones::offset_in(zone, name, seconds).is_some(),
                 None => jiff::Timestamp::from_second(seconds)
-                    .is_ok_and(|time| self.zone.to_offset(time).seconds() == word.seconds),
+                    .is_ok_and(|time| zone.to_offset(time).seconds() == word.seconds),
             }
     }
 }

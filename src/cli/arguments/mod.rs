@@ -66,7 +66,7 @@ impl ServerArguments {
 pub(crate) struct FileArguments {
     /// Read a file, a folder, a pattern such as 'app.log*', or - for stdin, and no server; repeat
     /// it for several. Without a time range, all records count. --timezone also applies to their
-    /// times that name no zone [default: UTC].
+    /// times that name no zone [default: learned].
     #[arg(long = "file", value_name = "PATH")]
     pub(crate) files: Vec<PathBuf>,
     /// The service of their records that name none [default: from the folder or the file name].

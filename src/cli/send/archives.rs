@@ -15,7 +15,7 @@ use tempfile::SpooledTempFile;
 
 use super::SendCommand;
 use super::detect::{self, ArchiveFormat, TAR_BLOCK_BYTES};
-use super::input::{Input, Reader, Unreadable, decompressed};
+use super::input::{ArchiveMember, Input, Reader, Unreadable, decompressed};
 
 /// So many archives may lie within each other.
 const DEPTH_MAX: usize = 4;
@@ -125,7 +125,8 @@ impl Unpacker<'_, '_> {
             let modified = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
             let name = open_sparse(&mut entry)?.unwrap_or_else(|| entry.path_bytes().into_owned());
             if (kind.is_file() || kind.is_contiguous() || kind.is_gnu_sparse())
-                && let Some(member) = input.member(&name, modified)
+                && let Some(member) =
+                    input.member(&name, ArchiveMember { modified, is_exact: true })
             {
                 self.read_member(&member, &mut entry, depth)?;
             }
@@ -145,8 +146,9 @@ impl Unpacker<'_, '_> {
             let mut name = entry.file_path().as_bytes().to_vec();
             name.iter_mut().filter(|byte| **byte == b'\\').for_each(|byte| *byte = b'/');
             let is_file = !name.ends_with(b"/") && !entry.mode().is_symlink();
-            let member =
-                input.member(&name, latest_time(entry.last_modified())).filter(|_| is_file);
+            let modified = latest_time(entry.last_modified());
+            let member = input.member(&name, ArchiveMember { modified, is_exact: false });
+            let member = member.filter(|_| is_file);
             let method = (!entry.flags().is_encrypted()).then_some(entry.compression_method());
             members.extend(member.map(|member| (member, entry.wayfinder(), method)));
         }

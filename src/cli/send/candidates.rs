@@ -1,11 +1,11 @@
 //! Leaves out the batches of a file that cannot have a match.
 //!
-//! The lines of a batch decide together how they are read, so only whole batches are skipped. The
-//! first record of a batch may continue the last one before it, so that batch is passed on too.
+//! The first record of a batch may continue the last one before it, so that batch is passed on too.
 
 use needle_ingest::{BodyFilter, TextNotice};
 
 use super::{BATCH_BYTES, Batch, Sink, Target};
+use crate::cli::client::Parameters;
 
 /// Which batches are skipped.
 #[derive(Clone, Copy)]
@@ -68,6 +68,10 @@ impl Sink for Candidates<'_> {
             self.sink.batch(batch)?;
         }
         Ok(())
+    }
+
+    fn describe(&mut self, parameters: Parameters) {
+        self.sink.describe(parameters);
     }
 
     fn reject(&mut self, line: u64, reason: &str) {

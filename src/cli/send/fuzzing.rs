@@ -9,8 +9,9 @@ use indicatif::ProgressBar;
 use needle_ingest::TextNotice;
 use needle_storage::RawRequest;
 
-use super::input::{Input, service_of_file};
+use super::input::Input;
 use super::pod::Pod;
+use super::services::service_of_file;
 use super::{BATCH_BYTES, Batch, SendCommand, Sink, protobuf, read_from};
 
 /// A few compressed bytes can hold a file that takes minutes to read.

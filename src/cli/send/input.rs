@@ -13,6 +13,7 @@ use anyhow::Context;
 use indicatif::ProgressBar;
 
 use super::pod::Pod;
+use super::services::{service_in_folder, service_of_file, service_of_folder};
 
 /// Where records come from.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +36,10 @@ pub(super) struct Input {
 /// What an archive says about one of its files.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ArchiveMember {
-    modified: Option<jiff::Timestamp>,
+    /// The latest time at which it may have been written.
+    pub(super) modified: Option<jiff::Timestamp>,
+    /// Whether it was written just then.
+    pub(super) is_exact: bool,
 }
 
 /// What the arguments name.
@@ -148,7 +152,7 @@ impl Listing {
         resolved: Option<PathBuf>,
         service: Option<&str>,
     ) -> io::Result<()> {
-        let service = service.map(str::to_owned).or_else(|| service_of_file(path));
+        let service = service_in_folder(path, service.map(str::to_owned));
         let input = Input { is_in_folder: true, ..Input::of_file(path, resolved, service, None) };
         let metadata = fs::metadata(path).inspect_err(|_| self.dangling.push(input.clone()))?;
         if metadata.is_file() {
@@ -172,21 +176,6 @@ fn target_of(path: &Path) -> Option<PathBuf> {
     None
 }
 
-/// The name of a folder, if it is telling: not `logs`, and not a date.
-fn service_of_folder(folder: &Path) -> Option<String> {
-    let name = folder.file_name()?.to_string_lossy();
-    let generic = ["log", "logs", "tmp", "var", "data", "archive"]
-        .contains(&name.to_ascii_lowercase().as_str());
-    (!generic && name.chars().any(char::is_alphabetic)).then(|| name.into_owned())
-}
-
-/// The file's name up to its first dot.
-pub(super) fn service_of_file(path: &Path) -> Option<String> {
-    let name = path.file_name()?.to_string_lossy();
-    let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
-    stem.chars().any(char::is_alphabetic).then(|| stem.to_owned())
-}
-
 impl Input {
     fn of_file(
         path: &Path,
@@ -207,7 +196,7 @@ impl Input {
     }
 
     /// A file in this archive, which is named as in a folder. None if it is hidden.
-    pub(super) fn member(&self, name: &[u8], modified: Option<jiff::Timestamp>) -> Option<Input> {
+    pub(super) fn member(&self, name: &[u8], member: ArchiveMember) -> Option<Input> {
         let parts = Path::new(OsStr::from_bytes(name)).components();
         let name = PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
         if name.iter().any(|part| part.as_bytes().starts_with(b".")) {
@@ -218,10 +207,10 @@ impl Input {
         let own_path = self.path.clone().unwrap_or_else(|| self.name().into());
         let inherited = self.service.clone().filter(|_| self.service != service_of_file(&own_path));
         let service = name.ancestors().skip(1).find_map(service_of_folder).or(inherited);
-        let service = service.or_else(|| service_of_file(&name));
+        let service = service_in_folder(&name, service);
         let resolved = self.resolved.as_ref().map(|archive| archive.join(&name));
         let file = Input::of_file(&own_path.join(&name), resolved, service, None);
-        Some(Input { is_in_folder: true, member: Some(ArchiveMember { modified }), ..file })
+        Some(Input { is_in_folder: true, member: Some(member), ..file })
     }
 
     /// Whether it is a file and no pipe.
@@ -234,11 +223,20 @@ impl Input {
         self.path.as_ref().map_or("stdin".to_owned(), |path| path.display().to_string())
     }
 
-    /// When the file was written, if that is more than a day ago: its lines are no later.
-    pub(super) fn written(&self) -> Option<String> {
+    /// When the file was written, if that is known to the second.
+    pub(super) fn exactly_modified(&self) -> Option<jiff::Timestamp> {
+        self.modified().filter(|_| self.member.is_none_or(|it| it.is_exact))
+    }
+
+    fn modified(&self) -> Option<jiff::Timestamp> {
         let file = self.metadata.as_ref().filter(|file| file.is_file());
         let on_disk = || file?.modified().ok()?.try_into().ok();
-        long_ago(self.member.map_or_else(on_disk, |it| it.modified)?, jiff::Timestamp::now())
+        self.member.map_or_else(on_disk, |it| it.modified)
+    }
+
+    /// When it was written, if that is more than a day ago: its lines are no later.
+    pub(super) fn written(&self) -> Option<String> {
+        long_ago(self.modified()?, jiff::Timestamp::now())
     }
 
     /// Opens it; what is read moves `progress`.
@@ -360,13 +358,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_names_the_service_of_what_lies_in_it() {
+    fn a_folder_names_the_service_of_a_file_whose_name_tells_none() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path().join("round");
         for file in [
             "nova/nova-api.log",
-            "nova/2026-11/nova-old.log.gz",
-            "heat/logs/engine.log",
+            "nova/2026-11/error.log.gz",
+            "heat/logs/app-2026-11-20.log",
             "top.log",
             ".hidden/x.log",
             "nova/.swp",
@@ -385,10 +383,10 @@ mod tests {
         assert_eq!(
             found,
             [
-                ("heat/logs/engine.log", "heat"),
-                ("nova/2026-11/nova-old.log.gz", "nova"),
-                ("nova/nova-api.log", "nova"),
-                ("top.log", "round")
+                ("heat/logs/app-2026-11-20.log", "heat"),
+                ("nova/2026-11/error.log.gz", "nova"),
+                ("nova/nova-api.log", "nova-api"),
+                ("top.log", "top")
             ]
         );
         let file = find(&[root.join("nova/nova-api.log")]).unwrap().inputs;

@@ -10,7 +10,7 @@ use needle_ingest::TextNotice;
 
 use super::bodies::{BodyCutter, LineBody, LineOptions, Piece};
 use super::input::{Reader, Unreadable};
-use super::{BATCH_BYTES, Batch, Sink, note_lost};
+use super::{BATCH_BYTES, Sink, note_lost};
 use crate::terminal::note;
 
 /// Buffers that are read ahead.
@@ -60,11 +60,6 @@ pub(super) fn read(
         }
         Ok(ControlFlow::Continue(()))
     })
-}
-
-/// Passes a body on as log lines.
-pub(super) fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
-    sink.batch(Batch::of_lines(body))
 }
 
 /// Cuts the lines of `reader` between records and passes them on, until the input ends or `take`
@@ -167,8 +162,13 @@ fn pass_on(source: &mut dyn BufRead, sender: &SyncSender<io::Result<Vec<u8>>>) {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Batch;
     use super::super::tests::{Collected, ConcatBodies};
     use super::*;
+
+    fn send(body: LineBody, sink: &mut dyn Sink) -> anyhow::Result<()> {
+        sink.batch(Batch::of_lines(body))
+    }
 
     fn collected(file: Vec<u8>, options: LineOptions) -> Collected {
         let mut sink = Collected::default();

@@ -13,6 +13,7 @@ mod follow;
 pub(super) mod fuzzing;
 mod import;
 mod input;
+mod learning;
 mod lines;
 mod order;
 mod otlp;
@@ -24,18 +25,21 @@ mod preview;
 mod protobuf;
 mod queue;
 mod sender;
+mod services;
 mod splitter;
 mod tally;
 mod threads;
 mod traces;
 mod upload;
 
+use std::cell::Cell;
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use needle_ingest::{Charset, LineCutter, TextNotice};
+use needle_ingest::{Charset, LearnedFile, LineCutter, TextNotice};
 
 use super::arguments::time::{self, human_duration};
 use super::arguments::{FileFormat as Format, ServerArguments};
@@ -72,8 +76,8 @@ detected format.
 A record without a service gets the first of these:
   - the value of --service
   - the workload, for the log of a Kubernetes pod
-  - the name of the file's folder, if you send a folder (`logs` and dates are skipped)
-  - the name of the file, up to its first dot
+  - the name of the file, without its endings and numbers: api for api-2.log
+  - in a folder, the folder's name in place of one such as app, access or stdout
 
 A file that is sent again within the server's deduplication window (15 minutes) is stored once.
 If its records were deleted in between, the command fails; --resend-deleted stores them again.
@@ -97,7 +101,7 @@ pub(crate) struct SendCommand {
     /// The service of records that name none.
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
-    /// Time zone of log lines that name none: local, Europe/Berlin, +01:00 [default: UTC].
+    /// Time zone of log lines that name none: local, Europe/Berlin, +01:00 [default: learned].
     #[arg(long, value_name = "ZONE", value_parser = parse_zone, allow_hyphen_values = true)]
     timezone: Option<String>,
     /// Show what the files hold and how it would be stored; send nothing
@@ -127,6 +131,9 @@ pub(crate) struct SendCommand {
     /// Whether the server is that of `--file`.
     #[arg(skip)]
     is_in_process: bool,
+    /// The formats of all files, once one of them needs the dates of the others.
+    #[arg(skip)]
+    all_learned: Arc<OnceLock<Vec<LearnedFile>>>,
 }
 
 /// What is sent at once.
@@ -275,6 +282,8 @@ impl BatchBuilder {
 trait Sink {
     /// A batch to be sent.
     fn batch(&mut self, batch: Batch) -> anyhow::Result<()>;
+    /// What the server is told with each batch of the lines. It comes before the first.
+    fn describe(&mut self, _parameters: Parameters) {}
     /// A line that cannot be sent.
     fn reject(&mut self, line: u64, reason: &str);
     /// What was guessed or replaced in the text of a file.
@@ -300,6 +309,8 @@ fn parameters(command: &SendCommand, input: &Input) -> Parameters {
         parameters.push(("resource.k8s.namespace.name", pod.namespace));
         parameters.push(("resource.k8s.pod.name", pod.name));
         parameters.push(("resource.k8s.container.name", pod.container));
+    } else if let Some(instance) = input.path.as_deref().and_then(services::instance_of_file) {
+        parameters.push(("resource.service.instance.id", instance));
     }
     parameters
 }
@@ -428,7 +439,16 @@ fn read_from(
     let how = (command.line_options(input.written()), pace);
     match format {
         DetectedFormat::Empty => Ok(()),
-        DetectedFormat::Lines => lines::read(&name, reader, how, sink, &lines::send),
+        DetectedFormat::Lines => {
+            let is_first = Cell::new(true);
+            lines::read(&name, reader, how, sink, &|body, sink| {
+                let batch = Batch::of_lines(body);
+                if is_first.replace(false) {
+                    sink.describe(learning::describe_input(command, input, &batch.body));
+                }
+                sink.batch(batch)
+            })
+        }
         DetectedFormat::OtlpJson if head.is_wide || command.encoding.is_some() => {
             lines::read(&name, reader, how, sink, &otlp::send)
         }

@@ -8,7 +8,9 @@ use needle_storage::RawRequest;
 
 use super::detect::{self, DetectedFormat};
 use super::input::{Input, Reader, Unreadable};
-use super::{Batch, LineBody, Pace, SendCommand, Sink, Target, archives, lines, note_lost, otlp};
+use super::{
+    Batch, LineBody, Pace, SendCommand, Sink, Target, archives, learning, lines, note_lost, otlp,
+};
 use crate::cli::client::Parameters;
 use crate::cli::output::shown;
 
@@ -89,7 +91,12 @@ impl PipeSink<'_, '_> {
         let (name, options) = (file.name(), command.line_options(file.written()));
         match detect::format(command, file, &mut reader)?.0 {
             DetectedFormat::Lines => {
+                let mut is_first = true;
                 lines::for_each_body(&name, reader, options, pace, &mut |body| {
+                    if std::mem::take(&mut is_first) {
+                        let first = [&body.head[..], &body.lines].concat();
+                        self.describe(learning::describe_input(command, file, &first));
+                    }
                     self.pass(body).map(ControlFlow::Continue)
                 })
             }
@@ -111,6 +118,10 @@ impl Sink for PipeSink<'_, '_> {
     fn batch(&mut self, Batch { target, body, first_line, .. }: Batch) -> anyhow::Result<()> {
         self.source.target = target;
         self.pass(LineBody { lines: body, first_line, begins_record: true, ..LineBody::default() })
+    }
+
+    fn describe(&mut self, parameters: Parameters) {
+        self.source.parameters.extend(parameters);
     }
 
     fn reject(&mut self, line: u64, reason: &str) {

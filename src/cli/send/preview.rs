@@ -261,6 +261,10 @@ impl Sink for Preview<'_> {
         Ok(())
     }
 
+    fn describe(&mut self, parameters: Parameters) {
+        self.parameters.extend(parameters);
+    }
+
     fn reject(&mut self, line: u64, reason: &str) {
         if let Some(file) = self.files.last_mut() {
             file.rejected.push((line, reason.to_owned()));

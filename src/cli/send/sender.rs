@@ -242,6 +242,10 @@ impl Sink for Sender {
         self.send(&batch, self.key(self.ordinal, &batch))
     }
 
+    fn describe(&mut self, parameters: Parameters) {
+        self.parameters.extend(parameters);
+    }
+
     fn reject(&mut self, line: u64, reason: &str) {
         self.report.reject(&self.name, line, reason);
     }

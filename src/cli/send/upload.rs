@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use indicatif::ProgressBar;
 use needle_ingest::TextNotice;
 
-use super::super::client::Client;
+use super::super::client::{Client, Parameters};
 use super::delivery::Delivery;
 use super::input::Input;
 use super::order::RecordTimes;
@@ -258,6 +258,11 @@ impl Sink for Uploader<'_> {
             return self.finish();
         }
         self.wait_while(|it| it.queue.is_full() || it.waiting.len() >= WAITING_MAX)
+    }
+
+    fn describe(&mut self, parameters: Parameters) {
+        let sender = Arc::get_mut(&mut self.current().sender);
+        sender.expect("no batch has the sender yet").describe(parameters);
     }
 
     fn reject(&mut self, line: u64, reason: &str) {

@@ -1,37 +1,24 @@
 //! Reads the file of `--alert-rules`, and notices when it changes.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use needle_query::Rule;
 use needle_web::AuditEvent;
 
 use crate::exit::ConfigError;
+use crate::jobs::watched_file::{Change, WatchedFile};
 use crate::settings::Settings;
 
-const BYTES_MAX: u64 = 4 << 20;
-
-/// The content of the file, or why it cannot be read.
-type Content = Result<Vec<u8>, String>;
-
-/// The file is compared by content, because Kubernetes replaces a link to it, and an editor the
-/// file itself.
-pub(crate) struct RuleFile {
-    path: PathBuf,
-    last_read: Content,
-    /// What was last returned as a change.
-    applied: Option<Content>,
-}
+pub(crate) struct RuleFile(WatchedFile);
 
 impl RuleFile {
     /// The file of the settings, if there is one. It must be valid.
     pub(crate) fn open(settings: &Settings) -> Result<Option<RuleFile>, ConfigError> {
         let path = settings.alert_rules.clone().filter(|path| !path.as_os_str().is_empty());
         let Some(path) = path.filter(|_| settings.roles().query) else { return Ok(None) };
-        let file = RuleFile { last_read: read(&path), path, applied: None };
+        let file = RuleFile(WatchedFile::open(path, "rule file"));
         file.rules().map_err(ConfigError)?;
         Ok(Some(file))
     }
@@ -44,7 +31,7 @@ impl RuleFile {
         };
         let before = BTreeMap::from_iter(before.iter().map(|rule| entry(rule)));
         let now = BTreeMap::from_iter(now.iter().map(entry));
-        let who = format!("file {}", self.path.display());
+        let who = format!("file {}", self.0.path.display());
         for (tenant, name) in before.keys().filter(|id| !now.contains_key(id)) {
             AuditEvent::new("rule.delete", &who, Some(tenant), name.clone()).log();
         }
@@ -55,40 +42,21 @@ impl RuleFile {
 
     /// The rules of a file, or what is wrong with it.
     pub(crate) fn rules_of(path: &Path) -> Result<Vec<Rule>, String> {
-        RuleFile { last_read: read(path), path: path.to_owned(), applied: None }.rules()
+        RuleFile(WatchedFile::open(path.to_owned(), "rule file")).rules()
     }
 
-    /// The rules at the first call, and after each change. A change counts when two calls read the
-    /// same: a file that is being written lacks rules, whose alerts would end.
+    /// The rules at the first call, and after each change.
     pub(super) fn change(&mut self) -> Option<Result<Vec<Rule>, String>> {
-        if let Some(applied) = &self.applied {
-            let before = std::mem::replace(&mut self.last_read, read(&self.path));
-            if self.last_read != before || self.last_read == *applied {
-                return None;
+        Some(match self.0.change()? {
+            Change::Emptied => {
+                Err(self.0.problem("the file is empty: to remove all rules, leave a comment in it"))
             }
-            // A generator that fails leaves an empty file.
-            if self.last_read.as_ref().is_ok_and(|content| content.trim_ascii().is_empty()) {
-                self.applied = Some(self.last_read.clone());
-                let problem = "the file is empty: to remove all rules, leave a comment in it";
-                return Some(Err(format!("{}: {problem}", self.path.display())));
-            }
-        }
-        self.applied = Some(self.last_read.clone());
-        Some(self.rules())
+            Change::First | Change::Edited => self.rules(),
+        })
     }
 
     fn rules(&self) -> Result<Vec<Rule>, String> {
-        let rules = self.last_read.as_deref().map_err(String::clone).and_then(Rule::of_file);
-        rules.map_err(|problem| format!("{}: {problem}", self.path.display()))
-    }
-}
-
-fn read(path: &Path) -> Content {
-    let mut content = Vec::new();
-    match File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut content)) {
-        Ok(bytes) if bytes as u64 > BYTES_MAX => Err("a rule file has at most 4 MiB".to_owned()),
-        Ok(_) => Ok(content),
-        Err(error) => Err(format!("cannot read the rule file: {error}")),
+        self.0.content().and_then(Rule::of_file).map_err(|problem| self.0.problem(&problem))
     }
 }
 

@@ -22,6 +22,7 @@ const REQUIRED = {
 };
 
 const RULE = { name: "errors", query: "level:error | count() by service", labels: { a: "b" } };
+const FORMAT = '[[ingest.line_formats]]\nservice = "shop"\nid_key = "job"';
 
 /** The calls of a route beside the plain one. Each has the status that it must get. */
 const CALLS = {
@@ -74,6 +75,8 @@ const CALLS = {
     { body: { rule: RULE, start: new Date(Date.now() - 600_000).toISOString() } },
     { body: { rule: RULE, cursor: "none" }, status: 400 },
   ],
+  "put /api/v1/formats": [{ body: { settings: FORMAT } }, { body: { settings: "[" }, status: 400 }],
+  "post /api/v1/formats/preview": [{ body: { service: "shop", settings: FORMAT } }],
   "post /mcp": [
     { body: { jsonrpc: "2.0", id: 1, method: "tools/list" } },
     { body: { jsonrpc: "2.0", method: "notifications/initialized" }, status: 202 },

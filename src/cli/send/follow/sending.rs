@@ -10,6 +10,7 @@ use indicatif::ProgressBar;
 use super::super::delivery::Delivery;
 use super::super::detect::{self, DetectedFormat};
 use super::super::input::{self, Input, Unreadable};
+use super::super::learning::LearnedLogs;
 use super::super::sender::Sender;
 use super::super::tally::Tally;
 use super::super::{Batch, LineBody, SendCommand, Sink, otlp, protobuf, read_from};
@@ -28,6 +29,7 @@ pub(super) struct BatchSender {
     progress: ProgressBar,
     /// Whether the server has taken a batch of this run, so that its address and token are right.
     has_delivered: AtomicBool,
+    learned: LearnedLogs,
 }
 
 impl BatchSender {
@@ -37,6 +39,7 @@ impl BatchSender {
             delivery: Arc::new(Delivery::new(command, client.clone(), bar.clone())),
             progress: bar.clone(),
             has_delivered: AtomicBool::new(false),
+            learned: LearnedLogs::default(),
         }
     }
 
@@ -57,6 +60,9 @@ impl BatchSender {
     pub(super) fn send(&self, batch: &PendingBatch) -> anyhow::Result<Tally> {
         let input = batch.log.input();
         let mut sender = Sender::new(&self.delivery, &self.command, &input, batch.id.as_bytes());
+        if matches!(batch.kind, BatchKind::Lines) {
+            sender.describe(self.learned.describe(&self.command, &input, &batch.body));
+        }
         let sent = read(&self.command, &input, batch, &mut sender);
 
         let mut report = sender.report;

@@ -513,7 +513,9 @@ fn a_file_that_was_written_and_rotated_unseen_names_its_log() {
     for PendingBatch { log, body, .. } in &world.stored {
         let name = std::str::from_utf8(body).unwrap().split_whitespace().next().unwrap();
         assert_eq!(log.path, world.at(&format!("logs/{name}")));
-        assert_eq!(log.service.as_deref(), name.split('/').next());
+        let (folder, file) = name.split_once('/').unwrap();
+        let stem = file.split('.').next().filter(|stem| *stem != "1");
+        assert_eq!(log.service.as_deref(), stem.or(Some(folder)));
     }
 }
 

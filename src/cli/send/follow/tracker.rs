@@ -24,6 +24,7 @@ use jiff::Timestamp;
 
 use super::super::detect::Head;
 use super::super::input::Input;
+use super::super::services::service_of_file;
 use super::super::{SendCommand, input};
 use super::content::{Content, begin_alike};
 use super::followed_file::{CLOSE_SILENCE, FollowedFile, LINE_SILENCE, has_passed};
@@ -479,8 +480,8 @@ impl<'a> Tracker<'a> {
                     && name.symlink_metadata().is_ok_and(|it| it.is_file() && it.len() == 0)
             })?;
             let mut log = Log { path: name.clone(), ..candidate.log.clone() };
-            if log.service == input::service_of_file(path) {
-                log.service = input::service_of_file(name);
+            if log.service == service_of_file(path) {
+                log.service = service_of_file(name);
             }
             Some(log)
         };

@@ -21,10 +21,17 @@ pub(crate) struct ImportParameters {
     /// The character set of the body, by its label in the WHATWG Encoding Standard: `gbk`. By
     /// default the server tells it from the bytes.
     encoding: Option<String>,
-    /// The time zone of timestamps without one: `Europe/Berlin`, `+01:00`; UTC by default. It also
-    /// decides what `CST` or `IST` means. The order of the lines tells the hour that occurs twice
-    /// when clocks are put back.
+    /// The time zone of timestamps without one: `Europe/Berlin`, `+01:00`. By default that of the
+    /// source's format, or else UTC. It also decides what `CST` or `IST` means. The order of the
+    /// lines tells the hour that occurs twice when clocks are put back.
     timezone: Option<String>,
+    /// Any name for a pipe or a file whose lines are sent as they are written. A stack trace may
+    /// then go on in the next request with that name.
+    stream: Option<String>,
+    /// The zone of the sender's machine. It counts if the lines of a stream show its offset.
+    machine_zone: Option<String>,
+    /// What `needle send` has learned from its file. The form may change between releases.
+    learned: Option<String>,
 }
 
 /// Why an import failed: a `google.rpc.Status`, as in OTLP.

@@ -16,6 +16,7 @@ mod describe;
 mod errors;
 mod fields;
 pub(crate) mod flush;
+mod formats;
 mod histogram;
 mod ids;
 mod ids_in_text;
@@ -88,6 +89,8 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(tail::tail))
         .route(Read, routes!(status::status))
         .route(Read, routes!(usage::usage))
+        .route(Read, routes!(formats::list))
+        .route(Read, routes!(formats::preview))
         .route(Read, routes!(cluster::cluster))
         .route(Read, routes!(saved::list))
         .route(Read, routes!(saved::save, saved::remove))
@@ -98,6 +101,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(alert_rules::save, alert_rules::remove))
         .route(Admin, routes!(delete::delete))
         .route(Admin, routes!(delete::retention, delete::confirm_retention))
+        .route(Admin, routes!(formats::save))
         .route(Admin, routes!(flush::flush))
         .describe(routes!(logs::import_logs))
         .describe(routes!(

@@ -68,6 +68,7 @@ export function otherPages(service) {
     live: { path: "/live", shows: "li" },
     sql: { path: "/sql", search: { sql }, shows: "textarea" },
     status: { path: "/status", shows: "table" },
+    formats: { path: "/formats", shows: "h1" },
     setup: { path: "/setup", shows: "pre", names: true },
     unknown: { path: "/no/such/page" },
     "overview-too-early": { path: "/overview", search: { from: "2001-01-01", to: "2001-01-02" } },
