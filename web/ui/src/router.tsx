@@ -181,6 +181,13 @@ const statusRoute = createRoute({
   validateSearch: (search: Search) => pick(search, ["tz"]),
 });
 
+const formatsRoute = createRoute({
+  getParentRoute: () => rootRoute,
+  path: "/formats",
+  component: lazyPage(() => import("./formats/FormatsPage"), "FormatsPage"),
+  validateSearch: (search: Search) => pick(search, ["tz", "service", "file"]),
+});
+
 const setupRoute = createRoute({
   getParentRoute: () => rootRoute,
   path: "/setup",
@@ -215,6 +222,7 @@ export const router = createRouter({
     sqlRoute,
     alertsRoute,
     statusRoute,
+    formatsRoute,
     setupRoute,
     loginRoute,
   ]),

@@ -3,6 +3,7 @@
 export * from "./alerts";
 export * from "./boards";
 export * from "./errors";
+export * from "./formats";
 export * from "./http";
 export * from "./journeys";
 export { completenessOfPages, OR_PART } from "./partial";

@@ -64,6 +64,13 @@ export function StatusPage() {
         {!hasFilter && (
           <>
             <Refused answer={answer} />
+            <p className="text-sm text-muted">
+              Is a time, a level or an id wrong? See{" "}
+              <Link to="/formats" className="link">
+                how log lines are read
+              </Link>
+              .
+            </p>
             <UsagePanel />
             <Received />
           </>
