@@ -26,8 +26,9 @@ const NEW_ERROR_SEVERITY: f64 = 2.0;
 /// If the baseline has many errors only once, it lacks many by chance (Good, Biometrika 40 (1953),
 /// 237-264). With so many, half of the added severity is left.
 const SINGLE_ERRORS_HALF: f64 = 10.0;
-/// A baseline counts as if it had so many more of them: without any error or rejection, and with
-/// some. Calls fail now and then in any system, so they get the second.
+/// A baseline counts as if it had so many more of them: without any error, and with some. A
+/// service that rejects requests gets bad input, and calls fail now and then in any system. So they
+/// get the second too.
 const SINGLE_ERRORS_MIN: [f64; 2] = [0.02, 0.5];
 /// A rare error is a finding if chance gives at most so many like it.
 pub(crate) const RARE_BY_CHANCE_MAX: f64 = 0.25;
@@ -53,6 +54,12 @@ enum Mark {
     /// Any failure that is not harmless, and no warning.
     Any,
     Unanswered,
+}
+
+impl Mark {
+    fn is_harmless(self) -> bool {
+        matches!(self, Mark::Failure { is_harmless: true, .. })
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -223,9 +230,15 @@ fn rare(
     let all = timeline.weight_of(&(0..timeline.requests.len() as u32));
     let in_range = timeline.weight_of(&range) / all;
 
-    let marks = outcomes.values().flat_map(|outcomes| &outcomes.marks);
-    let earlier = marks.filter(|(_, points)| among(points, &range).len() < points.len());
-    let known: HashSet<Mark> = earlier.map(|(mark, _)| *mark).collect();
+    let mut known = HashSet::new();
+    let mut rejecting = HashSet::new();
+    for ((service, _), Outcomes { marks, .. }) in outcomes {
+        for (mark, _) in marks.iter().filter(|(_, it)| among(it, &range).len() < it.len()) {
+            known.insert(*mark);
+            rejecting.extend(mark.is_harmless().then_some(*service));
+        }
+    }
+    let has_failed = known.iter().any(|mark| !mark.is_harmless());
     let is_new = |failure: &&Failure| failure.is_new && !known.contains(&mark_of(failure));
     let mut findings = Vec::new();
     for ((service, scope), Outcomes { trials, marks }) in outcomes {
@@ -237,7 +250,8 @@ fn rare(
         let new = among(points, &first.judged).iter().filter(|it| new_error(it).is_some());
         let hurt = Vec::from_iter(new.filter(|point| !named.contains(point)).copied());
         let Some(failure) = hurt.first().and_then(new_error) else { continue };
-        let is_likely = !known.is_empty() || matches!(scope, Scope::Calls(_));
+        let is_likely =
+            has_failed || rejecting.contains(service) || matches!(scope, Scope::Calls(_));
         let singles = timeline.single_errors as f64 + SINGLE_ERRORS_MIN[usize::from(is_likely)];
         let by_chance = new_errors_by_chance(singles, in_range, hurt.len());
         if by_chance <= RARE_BY_CHANCE_MAX {

@@ -16,6 +16,11 @@ const SPARED_MIN: usize = 20;
 const INFERRED_PROBABILITY: f64 = 0.8;
 /// A rare error is an incident by itself with this evidence. Chance gives it in 3 % of quiet times.
 const RARE_EVIDENCE_MIN: f64 = 3.5;
+/// The highest confidence of a finding, and of a rare error.
+const CONFIDENCE_MAX: f64 = 0.97;
+const RARE_CONFIDENCE_MAX: f64 = 0.7;
+/// With this evidence, two of three findings are no chance.
+const EVIDENCE_SCALE: f64 = 10.0;
 /// A delay grows if the last quarter of its requests loses so many times as much as the first.
 const GROWTH_FACTOR: f64 = 1.5;
 
@@ -236,6 +241,16 @@ impl Finding {
     /// Whether it is no incident by itself. Clients warn and try again in each rolling release.
     pub(crate) fn needs_others(&self, timeline: &Timeline) -> bool {
         self.is_warning(timeline) || self.is_rare && self.rise.evidence < RARE_EVIDENCE_MIN
+    }
+
+    /// The probability that it is no chance and has the right culprit, with this evidence.
+    pub(crate) fn confidence(&self, evidence: f64) -> f64 {
+        let (most, scale) = if self.is_rare {
+            (RARE_CONFIDENCE_MAX, 3.0)
+        } else {
+            (CONFIDENCE_MAX, EVIDENCE_SCALE)
+        };
+        most * (1.0 - (-evidence / scale).exp()) * self.blame.probability
     }
 
     pub(crate) fn is_silence(&self) -> bool {

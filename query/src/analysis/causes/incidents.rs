@@ -8,18 +8,13 @@ use super::relations::Relations;
 use super::rows::Measure;
 use super::timeline::Timeline;
 
-/// The highest confidence of an incident, of one with only rare errors, and of one with less harm
-/// than the first.
-const CONFIDENCE_MAX: f64 = 0.97;
-const RARE_CONFIDENCE_MAX: f64 = 0.7;
+/// The highest confidence of an incident with less harm than the first.
 const LESSER_CONFIDENCE_MAX: f64 = 0.85;
 /// Delays are an incident with this much harm, or if they hit this share of a series.
 const DELAYS_HARM_MIN: f64 = 1.0;
 const DELAYS_SHARE_MIN: f64 = 0.4;
 /// With this evidence, a lesser delay is as certain as a lesser error.
 const CLEAR_EVIDENCE: f64 = 150.0;
-/// With this evidence, two of three findings are no chance.
-const EVIDENCE_SCALE: f64 = 10.0;
 
 /// One fault.
 #[derive(Debug)]
@@ -48,7 +43,8 @@ impl Incident {
     }
 }
 
-/// Those with failed requests first, then the most harmful, and those with only rare errors last.
+/// Those with failed requests first, then the most harmful, then those with only rare errors,
+/// and those that are less certain than these last.
 /// `findings` are ordered by score.
 pub(super) fn of(timeline: &Timeline, findings: Vec<Finding>) -> Vec<Incident> {
     let relations = Relations::of(timeline, &findings);
@@ -106,11 +102,7 @@ fn incident(timeline: &Timeline, mut findings: Vec<Finding>) -> Incident {
     let mut incident = Incident { findings, hurt, score, confidence: 0.0 };
     let first = &incident.findings[0];
     let evidence = incident.own().map(|it| it.rise.evidence).fold(0.0, f64::max);
-    let confidence = match first.is_rare {
-        true => RARE_CONFIDENCE_MAX * (1.0 - (-evidence / 3.0).exp()),
-        false => CONFIDENCE_MAX * (1.0 - (-evidence / EVIDENCE_SCALE).exp()),
-    };
-    incident.confidence = confidence * first.blame.probability;
+    incident.confidence = first.confidence(evidence);
     incident
 }
 
@@ -125,7 +117,11 @@ fn ranked(mut incidents: Vec<Incident>) -> Vec<Incident> {
     incidents.sort_by(|one, other| rank(other).total_cmp(&rank(one)));
     // A small delay in all requests must not hide an outage of some.
     let has_failures = |it: &Incident| !is_rare(it) && it.hurt.values().any(|hurt| hurt.is_denied);
-    incidents.sort_by_cached_key(|incident| !has_failures(incident));
+    // Neither must a doubtful delay hide a rare error.
+    let of_rare = incidents.iter().filter(|it| is_rare(it)).map(|it| it.confidence);
+    let rare_confidence = of_rare.fold(0.0, f64::max);
+    let is_doubtful = |it: &Incident| !is_rare(it) && it.confidence < rare_confidence;
+    incidents.sort_by_cached_key(|it| (!has_failures(it)).then(|| is_doubtful(it)));
     let mut score_max = f64::INFINITY;
     let Some((first_score, first_window)) =
         incidents.first().map(|it| (it.score, it.findings[0].window()))

@@ -132,7 +132,13 @@ impl<'a> Relations<'a> {
             _ if !is_during || origin.blame.culprit == finding.blame.culprit => false,
             Symptom::Silent { .. } => is_together && self.explains_silence(at, other),
             _ if finding.is_rare => {
+                // A delay that may be chance does not explain a new error.
+                let confidence = |it: &Finding| it.confidence(it.rise.evidence);
+                let is_doubtful = origin.measure().is_some()
+                    && !finding.needs_others(timeline)
+                    && confidence(origin) < confidence(finding);
                 (!origin.is_rare || other < at)
+                    && !is_doubtful
                     && (finding.rise.hurt.len() < RARE_APART_MIN || !has_ids(finding))
             }
             _ if origin.is_rare => false,
