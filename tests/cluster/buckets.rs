@@ -140,6 +140,8 @@ fn a_running_node_takes_no_records_while_its_address_leads_to_an_old_copy() {
     let node = cluster.node("ingest,query");
     copy_store_of_running(&cluster, &node);
     node.send(&lines(0..10));
+    // This stores the learned format, whose entry would else be written during the swap.
+    node.get("/api/v1/formats", &[]).expect(200);
     write_journal(&cluster);
     let swap_stores = || {
         node.process.signal(Signal::STOP);
