@@ -21,6 +21,7 @@ mod carrier;
 mod charset;
 mod columns;
 mod configured;
+mod cut_letters;
 mod cutter;
 mod document;
 mod entry;

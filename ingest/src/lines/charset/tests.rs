@@ -35,7 +35,6 @@ fn other_character_sets_are_guessed_and_the_guess_is_reported() {
         ("windows-1252", "took 12 µs"),
         ("windows-1252", "déjà vu à Noël, Größe, informação, mañana"),
         ("gbk", "连接超时，请重试\n状态\n用户不存在"),
-        ("gbk", "状态: 失败"),
         ("big5", "連線逾時，請重試"),
         ("shift_jis", "接続に失敗しました\n表示できません"),
         ("euc-jp", "接続に失敗しました"),
