@@ -113,6 +113,31 @@ fn a_line_that_was_written_just_now_in_any_zone_is_found_just_now() {
 }
 
 #[test]
+fn the_files_of_a_bundle_show_each_other_the_zone_and_the_order_of_dates() {
+    let folder = tempfile::tempdir().unwrap();
+    let logs = folder.path().join("bundle");
+    std::fs::create_dir(&logs).unwrap();
+    for (name, line) in [
+        ("app.log", "2026-07-01 06:05:00,120 INFO paid request_id=7f3a9c1e5d0a"),
+        ("proxy.log", "2026-07-01T10:05:00.200Z INFO routed request_id=7f3a9c1e5d0a"),
+        ("job.log", "01/06/2026 10:00:00 INFO early"),
+        ("mail.log", "01/23/2026 10:00:00 INFO late"),
+    ] {
+        std::fs::write(logs.join(name), format!("{line}\n")).unwrap();
+    }
+    let archive = folder.path().join("bundle.tar");
+    let mut tar = std::process::Command::new("tar");
+    stdout_of(&run(tar.arg("-cf").arg(&archive).arg("-C").arg(folder.path()).arg("bundle")));
+
+    for input in [logs, archive] {
+        for (word, time) in [("paid", "2026-07-01T10:05:00.12"), ("early", "2026-01-06T10:00")] {
+            let found = run(&mut needle(&["grep", word, "--json", "--file", text_of(&input)]));
+            assert!(stdout_of(&found).contains(time), "{word} in {input:?}: {found:?}");
+        }
+    }
+}
+
+#[test]
 fn the_printed_formats_of_a_folder_are_settings_that_give_the_same_records() {
     let folder = tempfile::tempdir().unwrap();
     let (logs, settings) = (folder.path().join("bundle"), folder.path().join("formats.toml"));

@@ -37,6 +37,9 @@ impl CompiledFormat {
         {
             return Err(format!("levels gives {value:?} the level {name:?}: use one like warn"));
         }
+        if !format.service_values.is_empty() && format.service_key.is_none() {
+            return Err("service_values needs service_key: name the key with these values".into());
+        }
         if let Some(unit) = format.duration_unit.as_ref().filter(|unit| unit_ns(unit).is_none()) {
             return Err(format!("duration_unit {unit:?} is unknown: use ns, us, ms or s"));
         }

@@ -191,7 +191,7 @@ impl StoredSource {
         }
         let has_guess = guesses.iter().any(|guess| guess.starts_with("timezone: "));
         if learned.timezone.as_ref().is_some_and(|it| it.starts_with(['+', '-'])) && !has_guess {
-            guesses.push("timezone: only the moment of its last line shows this offset".to_owned());
+            guesses.push("timezone: only the moments of some lines show this offset".to_owned());
         }
         guesses.retain(is_open);
         hints.retain(is_open);

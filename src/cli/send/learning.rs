@@ -15,7 +15,8 @@ use needle_ingest::{FileTime, LearnedFile, LineCutter};
 use needle_storage::model::UnixNanos;
 use parking_lot::Mutex;
 
-use super::input::{self, Input};
+use super::archives::for_each_file;
+use super::input::{self, Input, Reader};
 use super::{BATCH_BYTES, Format, SendCommand, Target, parameters};
 use crate::cli::arguments::time::zone_name;
 use crate::cli::client::Parameters;
@@ -36,8 +37,17 @@ pub(super) fn describe_input(command: &SendCommand, input: &Input, first: &[u8])
     let is_pipe = !input.is_file();
     let mut learned = learn(command, input, first, is_pipe);
     if learned.guesses_date_order() && !is_pipe {
-        let all = command.all_learned.get_or_init(|| learn_all(command));
+        let all = command.all_learned.get_or_init(|| learn_all(command, |_, _| true));
         all.iter().for_each(|other| learned.take_date_order(other));
+    }
+    if learned.wants_zone() && !is_pipe {
+        let may_have_zone = |file: &Input, start: &[u8]| {
+            !LearnedFile::lack_zone(
+                &Target::Lines.request(start.into(), &parameters(command, file)),
+            )
+        };
+        let others = command.learned_with_zone.get_or_init(|| learn_all(command, may_have_zone));
+        learned.take_zone(others, machine_zone().as_deref());
     }
     describe(learned.to_json(), is_pipe.then(|| uuid::Uuid::new_v4().simple().to_string()))
 }
@@ -76,16 +86,27 @@ impl LearnedLogs {
     }
 }
 
-/// Learns each file of a command from its first bytes.
-fn learn_all(command: &SendCommand) -> Vec<LearnedFile> {
-    let inputs = input::find(&command.files).map(|it| it.inputs).unwrap_or_default();
-    let of_file = |file: &Input| {
+/// Learns each file of a command whose start `is_wanted`.
+fn learn_all(command: &SendCommand, is_wanted: impl Fn(&Input, &[u8]) -> bool) -> Vec<LearnedFile> {
+    const TESTED_BYTES: u64 = 2 << 10;
+    let mut all = Vec::new();
+    let learn_file = |file: &Input, reader: Reader| {
         let mut first = Vec::new();
-        let reader = file.open(&ProgressBar::hidden()).ok()?;
-        reader.take(BATCH_BYTES as u64).read_to_end(&mut first).ok()?;
+        let mut reader = reader.take(TESTED_BYTES);
+        reader.read_to_end(&mut first).ok().filter(|_| is_wanted(file, &first))?;
+        reader.set_limit((BATCH_BYTES - first.len()) as u64);
+        reader.read_to_end(&mut first).ok()?;
         Some(learn(command, file, &first, false))
     };
-    inputs.iter().filter(|input| input.is_file()).filter_map(of_file).collect()
+    let inputs = input::find(&command.files).map(|it| it.inputs).unwrap_or_default();
+    for input in inputs.iter().filter(|input| input.is_file()) {
+        // The import itself reports a file that cannot be read.
+        let _ = for_each_file(command, input, &ProgressBar::hidden(), &mut |file, reader| {
+            all.extend(reader.ok().and_then(|reader| learn_file(file, reader)));
+            Ok(())
+        });
+    }
+    all
 }
 
 fn learn(command: &SendCommand, input: &Input, first: &[u8], is_growing: bool) -> LearnedFile {

@@ -134,6 +134,9 @@ pub(crate) struct SendCommand {
     /// The formats of all files, once one of them needs the dates of the others.
     #[arg(skip)]
     all_learned: Arc<OnceLock<Vec<LearnedFile>>>,
+    /// Those of the files with a zone, once another one needs the times of their ids.
+    #[arg(skip)]
+    learned_with_zone: Arc<OnceLock<Vec<LearnedFile>>>,
 }
 
 /// What is sent at once.

@@ -20,9 +20,11 @@ mod table;
 mod tokens;
 pub(crate) mod zones;
 
+use std::collections::HashMap;
+
 use self::table::Table;
 use crate::decode::Decoder;
-use crate::line_formats::{LearnedFormat, SampleContent, SampleLine};
+use crate::line_formats::{LearnedFormat, SampleContent, SampleLine, key_hash};
 use crate::timestamps::TimestampParser;
 
 /// What the learner needs beside a sample.
@@ -38,8 +40,8 @@ pub(crate) struct Learner<'l> {
 impl Learner<'_> {
     pub(crate) fn learn(&self, sample: &[SampleLine]) -> LearnedFormat {
         let mut learned = LearnedFormat::default();
-        let inner = self.learn_inner_lines(sample, &mut learned);
-        let sample = [sample, &inner].concat();
+        let mut sample = thinned(sample);
+        sample.extend(self.learn_inner_lines(&sample, &mut learned));
 
         // The parser judges a time by the lines around it, so the texts are slices of one.
         let texts = sample.iter().filter_map(text_of);
@@ -75,6 +77,27 @@ impl Learner<'_> {
         };
         column.values.iter().map(line).collect()
     }
+}
+
+/// The start and the end of a sample, and a few of each kind of line between them.
+fn thinned(sample: &[SampleLine]) -> Vec<SampleLine> {
+    const START_LINES: usize = 48;
+    const END_LINES: usize = 16;
+    const LINES_OF_A_KIND: usize = 4;
+    /// The first signs of a text and the keys of an object tell the kind of a line.
+    const SIGNS: usize = 12;
+
+    let mut counts: HashMap<u64, usize> = HashMap::new();
+    let is_kept = |(at, line): &(usize, &SampleLine)| {
+        let signs = text_of(line).unwrap_or_default().bytes().filter(u8::is_ascii_punctuation);
+        let signs =
+            signs.take(SIGNS).fold(0, |hash: u64, sign| hash.rotate_left(5) ^ u64::from(sign));
+        let kind = line.fields().map(|(key, _)| key_hash(key)).fold(signs, u64::wrapping_add);
+        let count = counts.entry(kind).or_default();
+        *count += 1;
+        *at < START_LINES || at + END_LINES >= sample.len() || *count <= LINES_OF_A_KIND
+    };
+    sample.iter().enumerate().filter(is_kept).map(|(_, line)| line.clone()).collect()
 }
 
 fn text_of(line: &SampleLine) -> Option<&str> {

@@ -1,8 +1,8 @@
 //! Finds the zone of lines that name none, by the moment at which one of them was written.
 //!
-//! That moment is the arrival of a live line, or the modification time of a file. It shows only an
-//! offset. If the machine of the sender has that offset too, its zone also gives the offsets before
-//! and after a change of clocks.
+//! That moment is the arrival of a live line, the modification time of a file, or the time of the
+//! same request in another file. It shows only an offset. If the machine of the sender has that
+//! offset too, its zone also gives the offsets before and after a change of clocks.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -17,6 +17,8 @@ const LIVE_DELAYS: std::ops::RangeInclusive<i64> = -5..=10;
 const LIKELY_DELAYS: std::ops::RangeInclusive<i64> = -300..=300;
 /// A file gets its modification time within so many seconds after its last line was stamped.
 const WRITE_DELAYS: std::ops::RangeInclusive<i64> = -2..=5;
+/// Two services log one request within so many seconds.
+const REQUEST_DELAYS: std::ops::RangeInclusive<i64> = -60..=60;
 /// The lines of a backlog pass the offset of each zone on their way to the present. So for this
 /// long after a late line, a delay shows no zone.
 const BACKLOG_NS: i64 = 600_000_000_000;
@@ -79,6 +81,20 @@ pub(crate) fn of_file(
     let ahead = clock.since(modified) - LIKELY_DELAYS.end() * 1_000_000_000;
     let hours = ahead.div_euclid(HOUR_NS) + 1;
     (1..=14).contains(&hours).then(|| (zone_name(3_600 * hours as i32, None, modified), true))
+}
+
+/// The zone that nine in ten requests show. Each has its clock, and its time in another file.
+pub(crate) fn of_shared_ids(
+    requests: &[(UnixNanos, UnixNanos)],
+    machine_zone: Option<&str>,
+) -> Option<String> {
+    let offset =
+        |(clock, time): &(_, UnixNanos)| (zone_offset(*clock, *time, REQUEST_DELAYS), *time);
+    let mut offsets = Vec::from_iter(requests.iter().map(offset));
+    offsets.sort_unstable();
+    let (usual, time) = *offsets.get(offsets.len() / 2)?;
+    let is_shown = super::is_share(90, &offsets, |(offset, _)| *offset == usual);
+    Some(zone_name(usual.filter(|_| is_shown)?, machine_zone, time))
 }
 
 fn offset_at(zone: &TimeZone, time: UnixNanos) -> i32 {
