@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use needle_storage::{DecodedRequest, RawRequest};
 
-use crate::boundaries::Boundary;
 use crate::ids::IdFinder;
 use crate::line_formats::{KnownSources, ObservedSource, StatedFormatCache};
-use crate::notes::{is_of_earlier_version, is_replayed};
+use crate::notes::is_replayed;
 use crate::open_records::{EarlierPart, OpenRecords, OpenRow};
 use crate::parse_warnings::ParseWarnings;
 use crate::redaction::TableRows;
@@ -59,8 +58,6 @@ pub(crate) struct DecodeResult {
     pub(crate) table_rows: TableRows,
     /// The records of earlier requests that it continues, by the place of the next line.
     pub(crate) continued: Vec<(usize, EarlierPart)>,
-    /// The decisions about its lines, if it was read by a plan.
-    pub(crate) boundaries: Vec<Boundary>,
     /// What its lines have shown of their sources.
     pub(crate) sources: Vec<ObservedSource>,
     /// The learned formats that it was read with, as JSON objects with commas between them.
@@ -121,9 +118,6 @@ pub(crate) struct DecodeBudget {
     body_bytes: usize,
     nesting_max: usize,
     depth: usize,
-    /// Whether version 0.1.0 has accepted the request. It rejected lines with a number beyond all
-    /// doubles, or with a lone surrogate.
-    pub(crate) is_of_earlier_version: bool,
     /// Deviations from the specification that were found while decoding.
     pub(crate) warnings: Rc<ParseWarnings>,
 }
@@ -145,7 +139,6 @@ impl DecodeBudget {
             body_bytes,
             nesting_max: settings.nesting_max,
             depth: 0,
-            is_of_earlier_version: false,
             warnings: Rc::default(),
         }
     }
@@ -157,7 +150,6 @@ impl DecodeBudget {
         if is_replayed(request) {
             budget.lift_counts();
         }
-        budget.is_of_earlier_version = is_of_earlier_version(request);
         budget
     }
 

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use needle_storage::model::message::MessageParser;
 use needle_storage::{DecodedRequest, RawRequest, RequestDecoder, SharedDecoder};
 
-use crate::boundaries::{self, Doubt, Plan};
 use crate::decode::{DecodeError, DecodeResult, Decoder};
 use crate::notes::{self, READER_VERSION};
 use crate::policy::PolicyOutcome;
 use crate::redaction::redact_messages;
 use crate::settings::IngestSettings;
-use crate::{lines, sources};
+use crate::{legacy, lines, sources};
 
 /// What decides which records are found in a body.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -43,12 +42,13 @@ impl RequestDecoder for Decoder {
         records_max: usize,
     ) -> Result<DecodedRequest, String> {
         let request = notes::replayed(request);
-        let decoded = match notes::is_of_older_reader(&request) {
-            true => self.replay_older(request, records_max),
-            false => self.replay(request, records_max),
+        let decoded = if notes::is_of_older_reader(&request) {
+            legacy::replay(self, &request, records_max)
+        } else {
+            self.replay(request, records_max)
         };
         let mut decoded = decoded.map_err(|error| error.to_string())?;
-        lines::fold(&mut decoded, records_max);
+        legacy::fold(&mut decoded, records_max, |_| true);
         Ok(decoded)
     }
 
@@ -147,61 +147,8 @@ impl Decoder {
         Ok(first.decoded)
     }
 
-    /// Finds a reading with so many records for a request that an older reader has accepted.
-    fn replay_older(&self, request: RawRequest, ids: usize) -> Result<DecodedRequest, DecodeError> {
-        // That reader may have found another time, service or size for a record. So the limits
-        // apply only if they explain the number of ids.
-        for (finds_tables, has_limits) in
-            [(true, false), (true, true), (false, false), (false, true)]
-        {
-            let plan = Plan { has_limits, finds_tables, ..Plan::default() };
-            let decoded = self.read_to_fit(&request, plan, ids, Doubt::Strong)?;
-            if decoded.records.num_rows() == ids {
-                return Ok(decoded);
-            }
-        }
-        if notes::is_of_earlier_version(&request) {
-            return self.replay(request, ids);
-        }
-
-        // Nothing explains the number, so all text is kept and any boundary may move.
-        self.read_to_fit(
-            &request,
-            Plan { finds_tables: true, ..Plan::default() },
-            ids,
-            Doubt::Slight,
-        )
-    }
-
-    /// Reads a request, and reads it again if other boundaries fit its ids better.
-    fn read_to_fit(
-        &self,
-        request: &RawRequest,
-        plan: Plan,
-        ids: usize,
-        doubt_min: Doubt,
-    ) -> Result<DecodedRequest, DecodeError> {
-        let read = self.read_learning(&notes::with_plan(request, &plan))?;
-        let request = &notes::with_formats(request, &read.formats);
-        let records = read.decoded.records.num_rows();
-        let Some(begins) = boundaries::fit(&read.boundaries, records, ids, doubt_min) else {
-            return Ok(read.decoded);
-        };
-        drop(read);
-
-        // A reversed decision may change those behind it, which only a new reading shows.
-        let reversed = Plan { reverses_doubtful: true, ..plan.clone() };
-        let decoded = self.read(&notes::with_plan(request, &reversed))?.decoded;
-        if decoded.records.num_rows() == ids {
-            return Ok(decoded);
-        }
-        drop(decoded);
-
-        Ok(self.read(&notes::with_plan(request, &Plan { begins, ..plan }))?.decoded)
-    }
-
     /// Reads a request, and learns the formats of its sources unless it has noted them.
-    fn read_learning(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
+    pub(crate) fn read_learning(&self, request: &RawRequest) -> Result<DecodeResult, DecodeError> {
         lines::read_learning(self, request, &|request| self.read(request))
     }
 

@@ -2,7 +2,6 @@
 
 mod body;
 mod body_buffer;
-mod boundaries;
 mod compression;
 mod cpu_pool;
 mod decode;
@@ -13,6 +12,7 @@ mod formats;
 pub mod fuzzing;
 mod ids;
 mod learned_file;
+mod legacy;
 mod line_formats;
 mod lines;
 mod members;

@@ -8,7 +8,6 @@ use std::net::IpAddr;
 use needle_storage::model::Signal;
 use needle_storage::{BodyFormat, RawRequest, Retention};
 
-use crate::boundaries::Plan;
 use crate::line_formats::{LearnedFormat, LineFormat, Seeds, SourceName, key_hash};
 use crate::open_records::EarlierPart;
 
@@ -32,8 +31,6 @@ pub(crate) const STREAM: &str = "stream";
 pub(crate) const MACHINE_ZONE: &str = "machine_zone";
 /// Marks a request whose records are accepted whatever their age is.
 const ANY_AGE: &str = "note.any-age";
-/// The plan by which replay reads a request, as JSON. It is never stored.
-const PLAN: &str = "note.plan";
 /// The address of the client. It is never stored.
 const CLIENT: &str = "note.client";
 
@@ -152,38 +149,10 @@ pub(crate) fn is_replayed(request: &RawRequest) -> bool {
     request.option(REPLAYED).is_some()
 }
 
-/// Copies a request of the log, and notes the plan by which it is read.
-pub(crate) fn with_plan(request: &RawRequest, plan: &Plan) -> RawRequest {
-    let mut request = request.clone();
-    let json = serde_json::to_string(plan).expect("a plan is a plain struct");
-    request.options.push((PLAN.to_owned(), json));
-    if !plan.has_limits {
-        note_any_age(&mut request);
-    }
-    request
-}
-
-/// The plan by which a request is read.
-pub(crate) fn plan(request: &RawRequest) -> Option<Plan> {
-    serde_json::from_str(request.option(PLAN)?).ok()
-}
-
-/// Whether a request of logs was accepted by the retention of its service alone, as in 0.2.0.
-pub(crate) fn has_one_name(request: &RawRequest) -> bool {
-    const READER_OF_ALL_NAMES: u32 = 4;
-    let version = request.option(READER).and_then(|version| version.parse().ok());
-    is_of_older_reader(request) && version < Some(READER_OF_ALL_NAMES)
-}
-
 /// Whether any reader before this one has accepted a request of logs.
 pub(crate) fn is_of_older_reader(request: &RawRequest) -> bool {
     let version = request.option(READER).and_then(|version| version.parse().ok());
     is_replayed(request)
         && request.format.signal() == Signal::Logs
         && version < Some(READER_VERSION)
-}
-
-/// Whether a reader has accepted the request that made one record of each message of a protocol.
-pub(crate) fn is_of_earlier_version(request: &RawRequest) -> bool {
-    is_replayed(request) && request.option(READER).is_none()
 }

@@ -1,8 +1,9 @@
 //! Remembers the last record of each source, because its stack trace may go on in the next request.
 //!
 //! That record is stored already. The further lines become a *continuation*: a record with the
-//! time, service and ids of the *earlier part*. It has no level, so that one error counts once. The
-//! log stores each earlier part that a request has used in a note, so replay needs no memory.
+//! time, service and ids of the *earlier part*. It has no level, so that one error counts once.
+//! Filters read the earlier level and text from its attributes. The log stores each earlier part
+//! that a request has used in a note, so replay needs no memory.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -65,6 +66,9 @@ pub(crate) struct StoredEnd {
     pub(crate) envelope_severity: u8,
     /// Whether it takes lines without any mark.
     pub(crate) takes_plain: bool,
+    /// Whether a container runtime has cut its last line, and the rest has not come.
+    #[serde(default)]
+    pub(crate) is_cut: bool,
 }
 
 /// A row to which the next request may add lines.
@@ -74,8 +78,8 @@ pub(crate) struct OpenRow {
     pub(crate) source: u64,
     pub(crate) row: usize,
     pub(crate) end: StoredEnd,
-    /// The text of the record that it continues.
-    pub(crate) earlier_text: Option<String>,
+    /// The record that it continues.
+    pub(crate) earlier: Option<Box<EarlierPart>>,
 }
 
 /// What a continuation takes from the record before it.
@@ -88,6 +92,9 @@ pub(crate) struct EarlierPart {
     pub(crate) request_ids: Vec<String>,
     /// The message of the record, with that of earlier continuations.
     pub(crate) text: String,
+    /// The level of its first part; empty without one.
+    #[serde(default)]
+    pub(crate) level: String,
     pub(crate) end: StoredEnd,
     arrival: u64,
 }
@@ -96,14 +103,15 @@ impl EarlierPart {
     fn of(view: &RecordsView<'_>, open: &OpenRow, arrival: UnixNanos) -> EarlierPart {
         let row = open.row;
         let message = view.message(row).unwrap_or_default();
-        let text = match &open.earlier_text {
+        let text = match &open.earlier {
             None => message,
             // Redaction has seen the lines of a stack trace together.
             Some(earlier) => match view.attributes(row).find(|(key, _)| *key == STACK_TRACE_KEY) {
                 Some((_, whole)) => whole.text(),
-                None => whole_text(earlier, &message).into(),
+                None => earlier.followed_by(&message).into(),
             },
         };
+        let level = open.earlier.as_ref().map_or(view.severity(row).level(), |it| &it.level);
         EarlierPart {
             time: view.time(row).0,
             service: view.service(row).to_owned(),
@@ -111,9 +119,16 @@ impl EarlierPart {
             span_id: view.span_id(row).map(|id| id.0),
             request_ids: view.request_ids(row).map(str::to_owned).collect(),
             text: shortened(&text),
+            level: level.to_owned(),
             end: open.end,
             arrival: arrival.0,
         }
+    }
+
+    /// Puts the message of a continuation behind its text. Either may be empty.
+    pub(crate) fn followed_by(&self, message: &str) -> String {
+        let is_joined = self.end.is_cut || self.text.is_empty() || message.is_empty();
+        [&*self.text, if is_joined { "" } else { "\n" }, message].concat()
     }
 
     pub(crate) fn first_line(&self) -> &str {
@@ -144,12 +159,6 @@ fn shortened(text: &str) -> String {
     let start = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     let end = &text[text.ceil_char_boundary(text.len() - END_BYTES)..];
     [start, end.find('\n').map_or("", |at| &end[at..])].concat()
-}
-
-/// Puts the message of a continuation behind the text before it. Either may be empty.
-pub(crate) fn whole_text(earlier: &str, message: &str) -> String {
-    let separator = if earlier.is_empty() || message.is_empty() { "" } else { "\n" };
-    [earlier, separator, message].concat()
 }
 
 /// The last records of the sources that have sent to this node.

@@ -153,6 +153,48 @@ fn a_stack_trace_in_two_requests_belongs_to_its_error() {
 }
 
 #[test]
+fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
+    let server = Server::start();
+    let send = |service: &str, tag: &str, text: &str| {
+        let line = format!("2026-03-01T10:00:00.250000000Z stdout {tag} {text}\n");
+        server.post(&format!("/api/v1/logs?service={service}"), "text/plain", line).expect(200);
+    };
+    send("shop", "F", "2026-03-01 10:00:00,250 ERROR charge failed");
+    for line in ["a.PayException: failed", "\tat a.b(C.java:1)", "Caused by: a.Gone: deadlock"] {
+        send("shop", "F", line);
+    }
+    send("api", "P", r#"{"level":"error","msg":"no "#);
+    send("api", "P", "card for ");
+    send("api", "F", &format!(r#"ann","request_id":"{ID}"}}"#));
+    send("job", "P", "2026-03-01 10:00:00,250 WARN queue is ");
+    send("job", "F", "full");
+
+    for (query, count) in [
+        ("level:error deadlock", 1),
+        ("level>=warn failed", 1),
+        ("charge deadlock", 1),
+        ("level:info deadlock", 0),
+        ("level:error deadlock -charge", 0),
+        (&format!("level:error id:{ID} \"no card for ann\""), 1),
+        ("level:warn full", 1),
+        ("level:error", 2),
+    ] {
+        assert_eq!(server.search(query).len(), count, "{query}");
+    }
+    for query in ["deadlock", "service:shop"] {
+        assert_eq!(
+            server.get("/api/v1/errors", &[("q", query)]).expect(200)["total"],
+            1,
+            "{query}"
+        );
+    }
+    for query in ["deadlock", "level:warn", "service:api level:error"] {
+        stdout_of(&server.cli(&["delete", "--query", query, "--yes"]));
+    }
+    assert_eq!(server.search("*"), [] as [Value; 0]);
+}
+
+#[test]
 fn equal_events_of_one_second_are_no_retries() {
     let server = Server::start();
     for time in ["1772359200", "1772359201.25"] {

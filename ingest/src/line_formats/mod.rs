@@ -21,6 +21,6 @@ pub(crate) use known::{
 };
 pub(crate) use layout::{Layout, Part};
 pub(crate) use sample::{SampleContent, SampleLine, SourceCounts};
-pub(crate) use stated::{StatedFormatCache, StatedFormats};
+pub(crate) use stated::{STATED_OPTION, StatedFormatCache, StatedFormats};
 pub use stored::SourceReport;
 pub(crate) use stored::StoredSources;

@@ -11,7 +11,7 @@ use super::compiled::CompiledFormat;
 use super::format::{LineFormat, file_name};
 
 /// The option of a request that holds the stated formats, as JSON.
-const OPTION: &str = "line_formats";
+pub(crate) const STATED_OPTION: &str = "line_formats";
 /// So many lists of formats stay compiled. Each change of the settings brings a new one.
 const COMPILED_MAX: usize = 1_024;
 
@@ -93,12 +93,12 @@ impl StatedFormatCache {
     pub(crate) fn add_to(&self, request: &mut RawRequest) {
         let own =
             self.json_for(&request.tenant).filter(|_| request.format.signal() == Signal::Logs);
-        request.options.extend(own.map(|own| (OPTION.to_owned(), own.clone())));
+        request.options.extend(own.map(|own| (STATED_OPTION.to_owned(), own.clone())));
     }
 
     /// The formats that a request has.
     pub(crate) fn of(&self, request: &RawRequest) -> Result<StatedFormats, String> {
-        self.compile(request.option(OPTION))
+        self.compile(request.option(STATED_OPTION))
     }
 
     /// The formats that the next request of a tenant gets.

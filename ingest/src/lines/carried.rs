@@ -42,7 +42,7 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         let named = (is_own || has_line_key).then_some(&reading.named_keys);
         let listed = shape.map(|shape| &*shape.candidates);
-        let at = text_place(fields, SourceKeys { named, listed, ..SourceKeys::default() })?;
+        let at = text_place(fields, SourceKeys { named, listed })?;
         let line = carrier::line_in(&fields[at])?;
         let key = || Inputs::key(self.input.key ^ source, fields);
         let is_carried = !is_own
@@ -96,8 +96,7 @@ impl<'t> InputReader<'_, '_, 't> {
         // Two envelopes that agree are still no statement of the application.
         entry.grounds.time = entry.grounds.time.min(before.max(weight.time));
         entry.put_within(outer, message.kind);
-        let stands_alone = self.times.is_of_earlier_version && (is_shipped || !is_of_container);
-        self.carried.push((!stands_alone).then_some(key), message, &line, self.times);
+        self.carried.push(key, message, &line, self.times);
         Ok(())
     }
 

@@ -72,7 +72,7 @@ impl Weight<'static> {
         time: Evidence::Stated,
         level: Evidence::Stated,
         service: Some(Evidence::Stated),
-        keys: SourceKeys { named: None, listed: None, is_of_earlier_version: false },
+        keys: SourceKeys { named: None, listed: None },
     };
     /// Of an object that is a line: applications also use `time` for what a record is about.
     pub(super) const WITHIN: Weight<'static> = Weight { time: Evidence::Form, ..Weight::LINE };

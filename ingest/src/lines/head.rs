@@ -280,8 +280,7 @@ impl<'t> Scanner<'t, '_> {
                 .and_then(|_| Level::of_word(word)),
         };
         let is_item = || self.head.time.is_none() && groups::begins_list(after, word.len() == 1);
-        let is_earlier = self.times.is_some_and(|times| times.is_of_earlier_version);
-        let Some(level) = level.filter(|_| is_earlier || !is_item()) else {
+        let Some(level) = level.filter(|_| !is_item()) else {
             return false;
         };
         if !bracket && self.is_in_sentence(word) {

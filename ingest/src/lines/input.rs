@@ -163,18 +163,18 @@ impl<'t> Inputs<'t> {
         self.places.contains_key(&key)
     }
 
-    /// Adds a line to the input with a key. Without a key it is an input of its own.
+    /// Adds a line to the input with a key.
     pub(super) fn push(
         &mut self,
-        key: Option<u64>,
+        key: u64,
         message: Message<'t>,
         line: &str,
         times: &TimestampParser<'_>,
     ) {
         let next = self.all.len();
-        let at = key.map_or(next, |key| *self.places.entry(key).or_insert(next));
+        let at = *self.places.entry(key).or_insert(next);
         if at == next {
-            let mut input = Input::new(Framing::Messages, key.unwrap_or_default());
+            let mut input = Input::new(Framing::Messages, key);
             input.messages.reserve_exact(1);
             self.all.push(input);
         }

@@ -26,8 +26,8 @@ use super::shapes::{SHAPES, Shape, ShapeTree};
 use super::source_reading::{SourceQuery, SourceReading};
 use super::splitter::Splitter;
 use super::text::{Parsed, TextReader};
-use crate::boundaries::Doubt;
 use crate::decode::DecodeError;
+use crate::open_records::EarlierPart;
 use crate::timestamps::TimestampParser;
 
 /// The keys under which shippers name the file of a line.
@@ -150,16 +150,12 @@ impl<'t> InputReader<'_, '_, 't> {
     fn read(&mut self, shapes: &'t ShapeTree) -> Result<(), DecodeError> {
         let input = self.input;
         let own = self.own;
-        let is_late =
-            !self.times.is_of_earlier_version && is_backlog(input, &mut self.texts(0, own));
+        let is_late = is_backlog(input, &mut self.texts(0, own));
         if is_late && let Some(last) = input.messages.iter().filter_map(|it| it.entry.time).max() {
             self.times.note_end(last);
         }
 
         let mut splitter = Splitter::new(input, self.times, &own.format, shapes, is_late);
-        splitter.splits_lists = input.framing == Framing::Body || !self.times.is_of_earlier_version;
-        splitter.finds_tables = self.request.review.as_ref().is_none_or(|it| it.plan.finds_tables);
-
         let mut has_more = true;
         while has_more {
             has_more = splitter.advance(&mut self.request.budget)?;
@@ -172,16 +168,13 @@ impl<'t> InputReader<'_, '_, 't> {
         let Piece { lines, entry, opened, content } = piece;
         let reading = self.reading_of(entry.service.as_deref(), None);
         let around = Around { source: self.source(opened.source), lines, entry, opened, reading };
-        self.review_envelope(&around);
         match content {
             Content::Text(text) => self.prefixed_line(around, text),
             Content::Fields(read) => self.fields(around, read),
             Content::Refused(reason) => {
                 self.count_row()?;
                 // The lines below it are not those of the record above it.
-                if !self.times.is_of_earlier_version {
-                    self.close(around.source);
-                }
+                self.close(around.source);
                 self.request.rows.reject(self.place_of(around.lines.first), reason);
                 Ok(())
             }
@@ -360,7 +353,6 @@ impl<'t> InputReader<'_, '_, 't> {
         let stamp = self.open(around.source).and_then(|record| record.open?.time);
         around.reading.format.first_line.is_some()
             || self.may_follow(around, "", Tail::default(), stamp)
-            || !self.review_boundary(around, true, Doubt::Strong)
     }
 
     /// Takes the prefix of its source off a line of text, and reads the rest.
@@ -403,16 +395,12 @@ impl<'t> InputReader<'_, '_, 't> {
 
     /// Reads a line of text.
     fn line(&mut self, around: Around<'t>, text: Cow<'t, str>) -> Result<(), DecodeError> {
-        if text.trim().is_empty() && self.is_gap(&around) && !self.review_gap(&around) {
+        if text.trim().is_empty() && self.is_gap(&around) {
             return Ok(());
         }
 
         if let Some(earlier) = self.earlier_part(&around, &text) {
-            self.count(around.opened.name, "text")?;
-            let mut record = Record::new(around.entry, around.lines, self.input, around.reading);
-            record.continue_from(earlier, text);
-            self.begin(around.source, record);
-            return Ok(());
+            return self.continuation(around, text, earlier);
         }
 
         // A text of several parts does not outlive this call, so its entry is copied.
@@ -445,6 +433,43 @@ impl<'t> InputReader<'_, '_, 't> {
         Ok(())
     }
 
+    /// Reads a line that goes on with a record of an earlier request.
+    fn continuation(
+        &mut self,
+        around: Around<'t>,
+        text: Cow<'t, str>,
+        earlier: EarlierPart,
+    ) -> Result<(), DecodeError> {
+        // The start of an object was stored as text, so only now its fields can be read.
+        let whole = earlier.followed_by(&text);
+        if earlier.end.is_cut
+            && whole.starts_with('{')
+            && let Object::Read(fields, end) = object(&whole, &mut self.request.budget)?
+            && whole[end..].trim().is_empty()
+        {
+            let (source, fields) = (around.source, fields.into_iter().map(Field::into_owned));
+            self.fields(around, ReadFields::of_json(fields.collect(), None))?;
+            if let Some(record) = self.open(source) {
+                record.entry.time = Some(UnixNanos(earlier.time));
+                record.merged = Some(whole);
+                record.earlier = Some(Box::new(earlier));
+            }
+            return Ok(());
+        }
+
+        self.count(around.opened.name, "text")?;
+        let is_cut = self.lacks_part(&around);
+        let mut record = Record::new(around.entry, around.lines, self.input, around.reading);
+        record.continue_from(earlier, text, is_cut);
+        self.begin(around.source, record);
+        Ok(())
+    }
+
+    /// Whether a container runtime has cut a line, and its last part is missing.
+    fn lacks_part(&self, around: &Around<'_>) -> bool {
+        around.opened.is_part || self.input.message(around.lines.last().number).is_part
+    }
+
     /// Joins a line to the open record; or reads it into `entry`, and returns its open end.
     fn text<'x>(
         &mut self,
@@ -452,11 +477,7 @@ impl<'t> InputReader<'_, '_, 't> {
         text: &'x str,
         entry: &mut Entry<'x>,
     ) -> Result<Option<(OpenEnd, FirstLine)>, DecodeError> {
-        let mut decision = self.decide(around, text)?;
-        if self.request.review.is_some() {
-            decision = self.review_line(around, text, decision)?;
-        }
-        let parsed = match decision {
+        let parsed = match self.decide(around, text)? {
             Decision::Join(text) => {
                 return self.join(around, around.lines.clone(), text).map(|()| None);
             }
@@ -465,7 +486,8 @@ impl<'t> InputReader<'_, '_, 't> {
         self.count(around.opened.name, parsed.name())?;
 
         // The head shows which lines may follow.
-        let mut open = OpenEnd { tail: Tail::of(text), ..OpenEnd::of(entry) };
+        let is_cut = self.lacks_part(around);
+        let mut open = OpenEnd { tail: Tail::of(text), is_cut, ..OpenEnd::of(entry) };
         let mut takes_plain = matches!(parsed, Parsed::Configured(_));
         let mut first =
             FirstLine { is_access: matches!(parsed, Parsed::Access(..)), ..FirstLine::default() };
@@ -537,10 +559,12 @@ impl<'t> InputReader<'_, '_, 't> {
     fn join(&mut self, around: &Around<'t>, lines: Lines, text: &str) -> Result<(), DecodeError> {
         let bytes_max = self.request.decoder.settings.record_bytes_max;
         let input = self.input;
+        let is_cut = self.lacks_part(around);
         self.sources[around.source].has_text = true;
         let Some(record) = self.open(around.source) else { return Ok(()) };
         let time = around.entry.time;
-        let open = record.open.map(|open| OpenEnd { tail: open.tail.after(text), time, ..open });
+        let open =
+            record.open.map(|open| OpenEnd { tail: open.tail.after(text), time, is_cut, ..open });
         if record.bytes + lines.bytes() < bytes_max {
             // Tags alone are no message.
             let is_empty = record.open.is_some_and(|open| open.tail.stage == Stage::Empty);

@@ -70,6 +70,15 @@ impl Tail {
                 && continues(self, line)
     }
 
+    /// Whether a message goes on with a stack trace of Ruby, although it has a head of its own.
+    pub(super) fn takes_behind_head(self, message: &str) -> bool {
+        match self.stage {
+            Stage::Empty if ruby::exception_class(message).is_some() => true,
+            Stage::Thrown if message.is_empty() => !self.ends_with_frame,
+            _ => ruby::is_frame(message),
+        }
+    }
+
     pub(super) fn is_indented(self) -> bool {
         self.is_indented
     }
@@ -140,8 +149,13 @@ pub(super) fn continues(tail: Tail, line: &str) -> bool {
         || tail.is_trace && (tail.ends_trace(line) || is_within_stack(line) || closes_string(line))
 }
 
+/// Whether a line is indented, or has the syntax of a stack trace.
+pub(crate) fn continues_any_record(line: &str) -> bool {
+    continues(Tail::default(), line)
+}
+
 /// Whether a line ends the JSON string that a stack trace stands in: `"} {"request_id":"7f3a"}`.
-pub(super) fn closes_string(line: &str) -> bool {
+fn closes_string(line: &str) -> bool {
     matches!(line.as_bytes(), [b'"', b'}' | b']' | b',', ..])
 }
 

@@ -14,6 +14,7 @@ use super::join::{self, Stage, Tagged, Tail};
 use super::kind::Kind;
 use super::open_end::OpenEnd;
 use super::opening::BARE_SOURCE;
+use super::parts;
 use super::records::Record;
 use super::request_text::RequestText;
 use super::text::Parsed;
@@ -52,7 +53,7 @@ impl<'t> InputReader<'_, '_, 't> {
         let place = self.place_of(around.lines.first);
 
         // An older reader may have seen several sources here, and noted a part for each.
-        if self.sources[around.source].has_text && self.request.review.is_none() {
+        if self.sources[around.source].has_text && self.request.noted.is_empty() {
             return None;
         }
         let Some(source) = self.key_among_requests(around.source) else {
@@ -62,6 +63,9 @@ impl<'t> InputReader<'_, '_, 't> {
         let goes_on = |earlier: &EarlierPart| {
             let end = earlier.end;
             let stamp = end.stamp.map(UnixNanos);
+            if end.is_cut && parts::goes_on(stamp, around.entry.time, text, self.times) {
+                return true;
+            }
             let is_part = match Tagged::of(text) {
                 Some(tagged) => earlier.has_id(tagged.id) && tagged.continues(end.tail),
                 None => {
@@ -127,10 +131,7 @@ impl<'t> InputReader<'_, '_, 't> {
         let number = around.lines.first.number;
         let message = input.message(number);
         let of_records = around.opened.of_records;
-        // Version 0.1.0 read only the streams of containers as inputs, and like Docker's file.
-        let is_like_docker = message.carrier == Some(Carrier::Docker)
-            || self.times.is_of_earlier_version && input.key != 0;
-        if input.framing == Framing::Body || is_like_docker {
+        if input.framing == Framing::Body || message.carrier == Some(Carrier::Docker) {
             return !of_records;
         }
 
@@ -236,6 +237,11 @@ impl<'t> InputReader<'_, '_, 't> {
             return Ok(Decision::Join(text));
         }
         let parsed = self.texts(source, &around.reading).parse(text)?;
+        if let Parsed::Message(head) = &parsed
+            && let Some(part) = self.part_behind_head(source, text, head)
+        {
+            return Ok(Decision::Join(part));
+        }
         if !parsed.is_record()
             && let Some(head) = self
                 .head_of_other_logger(text, record_time)
@@ -251,6 +257,31 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         let is_part = self.is_part(around, text, &parsed);
         Ok(if is_part { Decision::Join(text) } else { Decision::Begin(parsed) })
+    }
+
+    /// The message of a line, if it goes on with the stack trace of the open record. Rails before
+    /// 6.0 logs the exception and its frames one by one, so each has a head with another time
+    /// (`log_error` in actionpack's debug_exceptions.rb).
+    fn part_behind_head<'x>(
+        &mut self,
+        source: usize,
+        text: &'x str,
+        head: &Head<'_>,
+    ) -> Option<&'x str> {
+        let severity = head.level.as_ref()?.severity;
+        let (input, times) = (self.input, self.times);
+        let record = self.open(source).filter(|_| severity.is_error())?;
+        let message = join::untagged(text, head.end).trim_end();
+        let is_alike = record.entry.level.as_ref()?.severity == severity;
+        if !is_alike || !record.open?.tail.takes_behind_head(message) {
+            return None;
+        }
+
+        let first = &input.text[record.lines.first.inner..record.lines.first.end];
+        let tag = text.match_indices('[').find_map(|(at, _)| Tagged::of(&text[at..]));
+        let has_its_id = tag.map(|it| it.id).or(head.id).is_none_or(|id| first.contains(id));
+        let time = times.leading(head.time.filter(|time| has_year(time))?)?.time;
+        (has_its_id && is_at_once(record.entry.time, Some(time))).then_some(message)
     }
 
     /// Whether a line that is no frame of a stack trace belongs to the open record.
@@ -278,13 +309,12 @@ impl<'t> InputReader<'_, '_, 't> {
 
         if join::is_indented(text) {
             // sudo pads the name of its user, and each of its lines is of another process.
-            let is_current = !self.times.is_of_earlier_version;
             return (!opened.lacks_process
-                || has_heads && is_current
+                || has_heads
                 || open.tail.is_trace()
                 || !text.starts_with(' '))
                 && !is_padded_record(text, parsed, &open, is_timed)
-                && (is_current && open.names_end.is_some() && !open.tail.is_indented()
+                && (open.names_end.is_some() && !open.tail.is_indented()
                     || join::continues(open.tail, text));
         }
 
@@ -332,8 +362,7 @@ impl<'t> InputReader<'_, '_, 't> {
             let is_label = !label.is_empty() && !label.contains(|c: char| c.is_ascii_digit());
             self.times.end_of_time(rest).filter(|_| is_label && Level::of_word(label).is_none())
         };
-        let is_aligned =
-            time_bytes(text)? == time_bytes(first)? && !self.times.is_of_earlier_version;
+        let is_aligned = time_bytes(text)? == time_bytes(first)?;
         is_aligned.then(|| head::guess(text, self.times)).filter(|head| head.time.is_some())
     }
 

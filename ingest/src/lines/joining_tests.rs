@@ -12,12 +12,12 @@ use crate::decode::Decoder;
 use crate::settings::IngestSettings;
 
 const ID: &str = "7f3a9c1e-5d0a-4e55-9a54-0f1f0a3b9c11";
-pub(super) const PAID: &str = "2026-12-18 23:59:00 INFO paid";
-pub(super) const FAILED: &str = "2026-12-18 23:59:00 ERROR failed";
-pub(super) const THROWN: &str = "java.net.ConnectException: refused";
-pub(super) const FRAME: &str = "\tat a.Pay.run(Pay.java:3)";
+pub(crate) const PAID: &str = "2026-12-18 23:59:00 INFO paid";
+pub(crate) const FAILED: &str = "2026-12-18 23:59:00 ERROR failed";
+pub(crate) const THROWN: &str = "java.net.ConnectException: refused";
+pub(crate) const FRAME: &str = "\tat a.Pay.run(Pay.java:3)";
 
-pub(super) fn rails(has_heads: bool) -> String {
+pub(crate) fn rails(has_heads: bool) -> String {
     let head = |level: &str| match has_heads {
         true => format!("{}, [2026-12-18T23:59:00.000000 #7] {level:>5} -- : ", &level[..1]),
         false => String::new(),
@@ -34,7 +34,7 @@ pub(super) fn rails(has_heads: bool) -> String {
     .join("\n")
 }
 
-pub(super) const MONOLOG: &str = r#"[2026-12-18T23:59:00+00:00] shop.ERROR: no {"exception":"Gone
+pub(crate) const MONOLOG: &str = r#"[2026-12-18T23:59:00+00:00] shop.ERROR: no {"exception":"Gone
 [stacktrace]
 #0 /app/index.php(12): pay()
 #1 {main}
@@ -50,7 +50,7 @@ created by net/http.(*Server).Serve in goroutine 1
 \t/opt/go/net/http/server.go:3086 +0x5cb";
 
 /// Stamps lines so many milliseconds after 23:59.
-pub(super) fn sent<'s>(lines: impl IntoIterator<Item = (u64, &'s str)>) -> Vec<Sent<'s>> {
+pub(crate) fn sent<'s>(lines: impl IntoIterator<Item = (u64, &'s str)>) -> Vec<Sent<'s>> {
     let line = |(number, (ms, text)): (usize, (u64, &'s str))| {
         let stamp = UnixNanos(ARRIVAL.0 - 60_000_000_000 + ms * 1_000_000);
         Sent { source: "a", number, text, stamp, order: 0 }
@@ -64,7 +64,7 @@ fn otlp(records: impl Iterator<Item = Value>) -> RawRequest {
 }
 
 /// Makes records of OTLP that name no file and no stream.
-pub(super) fn events(lines: &[&str]) -> RawRequest {
+pub(crate) fn events(lines: &[&str]) -> RawRequest {
     otlp(lines.iter().map(|line| json!({"body": {"stringValue": line}})))
 }
 
@@ -77,6 +77,25 @@ fn lengths(requests: impl IntoIterator<Item = RawRequest>) -> Vec<usize> {
         lengths.push(earlier.unwrap_or(0) + log.line().unwrap().lines().count());
     }
     lengths
+}
+
+#[test]
+fn the_frames_of_rails_join_although_each_has_a_head() {
+    let messages = [
+        "  ",
+        "Cart::Empty (no items):",
+        "  ",
+        "app/cart.rb:3:in `pay'",
+        "lib/rack.rb:9:in `call'",
+    ];
+    for ids in [[format!("[{ID}] "), format!("[{}] ", ID.replace('7', "8"))], Default::default()] {
+        let lines = ids.iter().flat_map(|id| messages.map(|message| format!("{id}{message}")));
+        let with_head =
+            |(line, at)| format!("F, [2026-12-18T23:59:00.0001{at} #7] FATAL -- : {line}\n");
+        let found = logs(&String::from_iter(lines.zip(10..).map(with_head)));
+        assert_eq!(found.len(), 2, "{found:#?}");
+        assert_eq!(attribute(&found[1], "exception.type").unwrap(), "Cart::Empty");
+    }
 }
 
 #[test]
@@ -328,7 +347,7 @@ fn a_panic_is_an_error_and_a_closing_line_gives_its_id() {
     }
 }
 
-pub(super) const TABLE: &str = r#"timestamp,message
+pub(crate) const TABLE: &str = r#"timestamp,message
 1797638340000,"{""level"":""error"",""msg"":""not paid"",""order"":7}
 "
 1797638341000,"said ""no"", twice"

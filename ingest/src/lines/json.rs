@@ -42,7 +42,7 @@ pub(crate) fn object<'t>(
         Object::Read(fields, end) => {
             fields.iter().any(|it| may_be_rounded(&it.value)).then_some(*end)
         }
-        Object::Refused(_, end) => (!budget.is_of_earlier_version).then_some(*end),
+        Object::Refused(_, end) => Some(*end),
         Object::None => None,
     };
     if let Some(end) = end_of_inexact

@@ -75,9 +75,6 @@ pub(super) struct SourceKeys<'k> {
     pub(super) named: Option<&'k NamedKeys>,
     /// The [`listed_candidates`] of the line, if its shape has them.
     pub(super) listed: Option<&'k [Candidate]>,
-    /// Whether version 0.1.0 has accepted the request. Only its lists chose the keys, unless a line
-    /// began like those of Go's slog.
-    pub(super) is_of_earlier_version: bool,
 }
 
 /// A field whose key has a role.
@@ -97,8 +94,7 @@ pub(super) fn candidates<'k>(fields: &[Field<'_>], keys: SourceKeys<'k>) -> Cow<
     let is_contest = |pair: &[Candidate]| {
         pair[0].key.role == pair[1].key.role && pair[0].key.role != Role::Service
     };
-    let begins_like_slog = || fields.iter().map(|it| &*it.key).take(2).eq(["time", "level"]);
-    if all.windows(2).any(is_contest) && (!keys.is_of_earlier_version || begins_like_slog()) {
+    if all.windows(2).any(is_contest) {
         let all = all.to_mut();
         let can_win = |it: &Candidate| can_be_loggers(it.key, &fields[it.at].key);
         let learned = keys.named.map_or(&[][..], |named| &named.learned);

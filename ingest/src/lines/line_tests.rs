@@ -1,7 +1,7 @@
 //! Tests what a record keeps of its line, and which keys and neighbours decide its fields.
 
-use needle_storage::model::{Log, RecordsView, Signal, Value};
-use needle_storage::{BodyFormat, RequestDecoder as _};
+use needle_storage::BodyFormat;
+use needle_storage::model::{Log, Value};
 use serde_json::json;
 
 use super::tests::{DECODER, attribute, check, logs, logs_of, one, request, shown};
@@ -77,26 +77,6 @@ fn a_line_whose_envelope_has_another_level_is_not_joined() {
 fn a_header_that_a_shipper_sends_is_kept() {
     let found = logs(r##"{"date":1796119200.5,"log":"#Fields: date time s-ip"}"##);
     assert_eq!(found[0].line().unwrap(), "#Fields: date time s-ip");
-}
-
-#[test]
-fn replay_reads_a_request_of_an_earlier_version_by_its_rules() {
-    let usual = "- 1796119200 2026.12.01 n7 RAS KERNEL INFO ok\n".repeat(3);
-    let disk = format!("{usual}DISK 1796129202 2026.12.01 n7 RAS APP FATAL failed");
-    let replayed = |body: &str| DECODER.decode_numbered(&request(body.as_bytes()), 9).unwrap();
-    assert_eq!(replayed(&disk).records.num_rows(), 3);
-    assert_eq!(replayed("{\"msg\":\"a\"}\n{\"e\":1e400}").records.num_rows(), 1);
-    assert_eq!(replayed("2026-12-01 10:00:00 [info] 2 plugins\n * stomp").records.num_rows(), 2);
-    let shipped = |line| json!({"log": line, "stream": "stdout", "pod_name": "a"}).to_string();
-    let table = ["time,level,message,user", "2026-12-01T10:00:00Z,info,a,b", ""].map(shipped);
-    let rows = replayed(&table.join("\n")).records;
-    let view = RecordsView::new(Signal::Logs, &rows);
-    assert_eq!((view.len(), view.body(1)), (2, Some("a,b")));
-    let counts = replayed("Fatal: 0, skipped: 3");
-    assert_eq!(RecordsView::new(Signal::Logs, &counts.records).severity(0).level(), "fatal");
-    let moved = replayed(r#"{"ts":1796119200,"msg":"a","timestamp":1551398400}"#);
-    let time = RecordsView::new(Signal::Logs, &moved.records).time(0);
-    assert_eq!(time.0, 1_551_398_400_000_000_000);
 }
 
 #[test]

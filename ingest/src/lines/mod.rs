@@ -28,7 +28,6 @@ mod entry;
 mod envelope;
 mod evidence;
 mod fields;
-mod folding;
 mod forms;
 mod gaps;
 mod groups;
@@ -66,7 +65,6 @@ mod reader;
 mod records;
 mod request;
 mod request_text;
-mod review;
 mod roles;
 pub(crate) mod rows;
 mod ruby;
@@ -91,7 +89,7 @@ pub use cutter::{CutLine, LineCutter};
 pub use envelope::workload_of;
 pub(crate) use evidence::Evidence;
 pub(crate) use fields::{Field, FieldValue, bytes_of};
-pub(crate) use folding::fold;
+pub(crate) use join::continues_any_record;
 pub(crate) use json::{Object, object};
 pub(crate) use kind::Kind;
 pub use learn::zones::FileTime;
@@ -108,7 +106,7 @@ pub(crate) use stored_body::message_of_body;
 #[cfg(test)]
 mod evidence_tests;
 #[cfg(test)]
-mod joining_tests;
+pub(crate) mod joining_tests;
 #[cfg(test)]
 mod law_tests;
 #[cfg(test)]
@@ -120,6 +118,4 @@ mod origin_tests;
 #[cfg(test)]
 mod property_tests;
 #[cfg(test)]
-mod replay_tests;
-#[cfg(test)]
-mod tests;
+pub(crate) mod tests;

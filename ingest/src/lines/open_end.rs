@@ -24,6 +24,8 @@ pub(super) struct OpenEnd {
     pub(super) severity: u8,
     /// How many more lines without any mark it takes.
     pub(super) plain_lines_left: usize,
+    /// Whether its last line lacks a part, which the next request may begin with.
+    pub(super) is_cut: bool,
 }
 
 impl OpenEnd {
@@ -40,6 +42,7 @@ impl OpenEnd {
             stamp: self.time.map(|time| time.0),
             envelope_severity: self.severity,
             takes_plain: self.plain_lines_left > 0,
+            is_cut: self.is_cut,
         }
     }
 }

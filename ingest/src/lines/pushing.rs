@@ -94,7 +94,6 @@ impl LineReader<'_> {
         }
         let service = message.entry.service.as_deref().unwrap_or_default();
         let key = Inputs::key((message.origin.source_key(), service), &message.entry.fields);
-        let key = (!self.is_of_earlier_version()).then_some(key);
         self.inputs.push(key, message.into_owned(), line, &self.times);
     }
 }

@@ -9,7 +9,6 @@ use super::input::Inputs;
 use super::options::Options;
 use super::rows::LogAppender;
 use super::source_reading::RequestSources;
-use crate::boundaries::Review;
 use crate::decode::{DecodeBudget, DecodeError, Decoder};
 use crate::notes;
 use crate::open_records::EarlierPart;
@@ -32,8 +31,6 @@ pub(crate) struct LineReader<'d> {
     pub(super) noted: HashMap<usize, EarlierPart>,
     /// The same on arrival.
     pub(super) continued: Vec<(usize, EarlierPart)>,
-    /// Set in the replay of a request that an older reader has accepted.
-    pub(super) review: Option<Review>,
     /// How many records had which envelope and which form.
     pub(super) forms: Vec<((&'static str, &'static str), usize)>,
     /// Records whose time was read as UTC for want of a zone.
@@ -61,21 +58,10 @@ impl<'d> LineReader<'d> {
             client: notes::client_key(request),
             noted: notes::continued(request),
             continued: Vec::new(),
-            review: notes::plan(request).map(|plan| Review { plan, ..Review::default() }),
             forms: Vec::new(),
             without_zone: 0,
             previewed: decoder.keeps_lines.then(Vec::new),
         })
-    }
-
-    /// Whether version 0.1.0 has accepted the request. It made one record of each message.
-    pub(crate) fn is_of_earlier_version(&self) -> bool {
-        self.times.is_of_earlier_version
-    }
-
-    /// Whether a record is rejected if it is too large.
-    pub(super) fn has_size_limit(&self) -> bool {
-        self.review.as_ref().is_none_or(|review| review.plan.has_limits)
     }
 
     pub(crate) fn new(

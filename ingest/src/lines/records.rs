@@ -102,11 +102,15 @@ impl<'t> Record<'t> {
     }
 
     /// Makes it a continuation, whose first line has this text.
-    pub(super) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>) {
+    pub(super) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>, is_cut: bool) {
         let text = Tagged::of(&text).map(|tagged| tagged.text.to_owned()).map_or(text, Cow::Owned);
         let tail = earlier.end.tail.after(&text);
-        self.open =
-            self.open.map(|open| OpenEnd { tail, plain_lines_left: PLAIN_LINES_MAX, ..open });
+        self.open = self.open.map(|open| OpenEnd {
+            tail,
+            is_cut,
+            plain_lines_left: PLAIN_LINES_MAX,
+            ..open
+        });
         self.entry.time = Some(UnixNanos(earlier.time));
         self.entry.level = None;
         self.entry.service = Some(earlier.service.clone().into());
@@ -354,14 +358,12 @@ impl LineReader<'_> {
         self.rows.identity.note_time(record.open.and_then(|open| open.time));
         let pod = record.pod(input, &record.entry.fields);
         record.name_service(pod.as_ref(), message, self.default_service);
-        let names =
-            (!self.is_of_earlier_version()).then(|| record.resource_names(pod.as_ref(), message));
-        self.rows.use_origin(&message.origin, &names.unwrap_or_default());
+        self.rows.use_origin(&message.origin, &record.resource_names(pod.as_ref(), message));
         self.rows.builder.set_service(record.entry.service.as_deref().or(self.default_service));
         let attributes = self.rows.builder.attributes();
         record.push_fields(message, &self.options.attributes, attributes);
         let searched = match &record.first {
-            _ if self.options.is_raw || record.earlier.is_some() => "",
+            _ if self.options.is_raw || record.earlier.is_some() && !record.is_object => "",
             FirstLine { is_access: true, .. } => &input.text[first.inner..first.end],
             _ => record.entry.text().unwrap_or_default(),
         };
@@ -393,7 +395,7 @@ impl LineReader<'_> {
             severity_number: level.map_or(0, |level| level.severity.0.into()),
             severity_text: level.map_or("", |level| level.text()),
             body: record.entry.body.as_ref().map(|(kind, text)| (*kind, &**text)),
-            bytes: if self.has_size_limit() { record.bytes } else { 0 },
+            bytes: record.bytes,
             format_ids: &roles.ids,
             read: Some(ReadLog {
                 message: record.entry.text().unwrap_or_default(),
@@ -429,8 +431,8 @@ impl LineReader<'_> {
         // A stack trace goes on behind an empty line.
         let source = record.source.filter(|_| !plain.trim_start().is_empty());
         if let Some((source, end)) = source.zip(record.open) {
-            let earlier_text = record.earlier.as_ref().map(|earlier| earlier.text.clone());
-            self.rows.open_rows.push(OpenRow { source, row, end: end.stored(), earlier_text });
+            let earlier = record.earlier.clone().filter(|_| !record.is_object);
+            self.rows.open_rows.push(OpenRow { source, row, end: end.stored(), earlier });
         }
         self.previewed.iter_mut().for_each(|previewed| previewed.push(record.previewed(input)));
     }

@@ -23,13 +23,7 @@ impl LineReader<'_> {
             input_reader::read(&mut self, &input, 0)?;
         }
         let result = self.rows.finish(&self.budget, self.previewed.unwrap_or_default());
-        let boundaries = self.review.map(|review| review.boundaries).unwrap_or_default();
-        Ok(DecodeResult {
-            continued: self.continued,
-            boundaries,
-            sources: self.sources.finish(),
-            ..result
-        })
+        Ok(DecodeResult { continued: self.continued, sources: self.sources.finish(), ..result })
     }
 }
 

@@ -9,8 +9,9 @@ use arrow::array::UInt32Array;
 use arrow::compute::take_record_batch;
 use needle_storage::model::message::{WHOLE_BODY, place_of};
 use needle_storage::model::{
-    Attributes, CONTINUES_KEY, LogRow, LogsBuilder, MESSAGE_KEY, ORIGINAL_KEY, RowIds,
-    STACK_TRACE_KEY, Severity, Signal, SpanId, TraceId, UnixNanos, Value, ValueKind,
+    Attributes, CONTINUES_KEY, EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, LogRow, LogsBuilder,
+    MESSAGE_KEY, ORIGINAL_KEY, RowIds, STACK_TRACE_KEY, Severity, Signal, SpanId, TraceId,
+    UnixNanos, Value, ValueKind,
 };
 use needle_storage::{DecodedRequest, RawRequest, Retention};
 
@@ -25,7 +26,7 @@ use super::unordered::{SOURCE_HASHER, hash_json};
 use super::usual_keys::respelled_exception;
 use crate::decode::{DecodeBudget, DecodeResult, Decoder};
 use crate::ids::{FoundIds, IdFinder, KnownKeys, RecordIds, without_label};
-use crate::open_records::{EarlierPart, OpenRow, Stage, whole_text};
+use crate::open_records::{EarlierPart, OpenRow, Stage};
 use crate::redaction::{TableRows, redact_messages};
 use crate::validate::{RecordToValidate, Rejections, validate_record};
 
@@ -168,9 +169,6 @@ pub(crate) struct LogAppender<'d> {
     decoder: &'d Decoder,
     arrival: UnixNanos,
     retention: Cow<'d, Retention>,
-    /// Whether the longest retention of all names of a log counts. A request of an older
-    /// reader goes by the service alone, as it did in 0.2.0.
-    uses_all_names: bool,
     default_service: Option<&'d str>,
     origin: Rc<Origin>,
     /// The JSON of resources with further names, by the hash of their origin and those names.
@@ -201,7 +199,6 @@ impl<'d> LogAppender<'d> {
             decoder,
             arrival: request.arrival,
             retention: crate::notes::retention_of(request, &decoder.settings.retention),
-            uses_all_names: !crate::notes::has_one_name(request),
             default_service: request.service.as_deref(),
             origin: Rc::default(),
             named_resources: HashMap::default(),
@@ -303,7 +300,7 @@ impl<'d> LogAppender<'d> {
         let candidate = RecordToValidate {
             signal: Signal::Logs,
             service: self.builder.service(),
-            staged: self.uses_all_names.then_some(&self.builder),
+            staged: Some(&self.builder),
             bytes: raw.bytes,
             time,
             arrival: self.arrival,
@@ -320,12 +317,15 @@ impl<'d> LogAppender<'d> {
             if let Some(text) = read.original {
                 self.builder.attributes().push_str(ORIGINAL_KEY, text);
             }
-            match read.earlier {
-                Some(earlier) => self.mark_continuation(earlier, read.message),
-                None => {
-                    self.mark_exception(read.message);
-                    self.mark_message(raw, read.message);
-                }
+            if let Some(earlier) = read.earlier {
+                self.mark_continuation(earlier);
+            }
+            // An object that was put together from its parts is a whole record.
+            if let Some(earlier) = read.earlier.filter(|_| read.fields.is_none()) {
+                self.mark_whole_trace(earlier, read.message);
+            } else {
+                self.mark_exception(read.message);
+                self.mark_message(raw, read.message);
             }
         }
         if severity.is_error() {
@@ -395,12 +395,21 @@ impl<'d> LogAppender<'d> {
         }
     }
 
-    /// Marks the further lines of a record, and gives them its whole stack trace.
-    fn mark_continuation(&mut self, earlier: &EarlierPart, text: &str) {
+    /// Marks the further lines of a record, and gives them what filters need of the earlier ones.
+    fn mark_continuation(&mut self, earlier: &EarlierPart) {
+        let attributes = self.builder.attributes();
+        attributes.push_bool(CONTINUES_KEY, true);
+        attributes.push_str(EARLIER_TEXT_KEY, &earlier.text);
+        if !earlier.level.is_empty() {
+            attributes.push_str(EARLIER_LEVEL_KEY, &earlier.level);
+        }
+    }
+
+    /// Gives the further lines of a record its whole stack trace.
+    fn mark_whole_trace(&mut self, earlier: &EarlierPart, text: &str) {
         // Tags alone are no message.
         let is_empty = earlier.end.tail.stage == Stage::Empty;
-        let whole = whole_text(if is_empty { "" } else { &earlier.text }, text);
-        self.builder.attributes().push_bool(CONTINUES_KEY, true);
+        let whole = if is_empty { text.to_owned() } else { earlier.followed_by(text) };
         if earlier.end.tail.is_trace() || has_trace(&whole) {
             // `has:exception` finds only the part in which the exception gets its name. Its group
             // reads the type of the last part.
@@ -497,7 +506,6 @@ impl<'d> LogAppender<'d> {
             open_rows: self.open_rows,
             table_rows: self.table_rows,
             continued: Vec::new(),
-            boundaries: Vec::new(),
             sources: Vec::new(),
             formats: String::new(),
         }

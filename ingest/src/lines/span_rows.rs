@@ -112,7 +112,6 @@ impl<'d> SpanAppender<'d> {
             open_rows: Vec::new(),
             table_rows: TableRows::default(),
             continued: Vec::new(),
-            boundaries: Vec::new(),
             sources: Vec::new(),
             formats: String::new(),
         }

@@ -14,7 +14,7 @@ use super::entry::Entry;
 use super::envelope::{CRI, Envelope, Sign};
 use super::fields::flatten;
 use super::input::{Framing, Input};
-use super::join::{self, Tail};
+use super::join;
 use super::json::{NO_OBJECT, Object};
 use super::kind::Kind;
 use super::opening::{self, BARE_SOURCE, EnvelopeVotes, HostClocks, Opened};
@@ -44,10 +44,6 @@ pub(super) struct Splitter<'t> {
     shapes: ShapeReader<'t>,
     /// Whether the input is a backlog.
     is_late: bool,
-    /// Whether a document with a list of records is as many pieces.
-    pub(super) splits_lists: bool,
-    /// Whether lines may be the header and the rows of a table.
-    pub(super) finds_tables: bool,
     /// Where the next piece begins.
     at: usize,
     /// The number of the line that was read last, and where its break stands.
@@ -89,8 +85,6 @@ impl<'t> Splitter<'t> {
             format,
             shapes: ShapeReader::new(shapes),
             is_late,
-            splits_lists: true,
-            finds_tables: true,
             at: 0,
             number: 0,
             feed: 0,
@@ -175,11 +169,10 @@ impl<'t> Splitter<'t> {
         let text = self.text[line.start..line.end].trim_start();
         let start = line.end - text.len();
         let is_whole = is_object || message.is_event || message.kind == Kind::Syslog;
-        let may_go_on = !is_whole && !self.times.is_of_earlier_version;
         let is_configured = || !is_object && self.format.matches(text);
         let (read, shape) = match text.starts_with('{') && !is_configured() {
             true => {
-                self.shapes.object(if may_go_on { &self.text[start..] } else { text }, budget)?
+                self.shapes.object(if is_whole { text } else { &self.text[start..] }, budget)?
             }
             false => (Object::None, None),
         };
@@ -203,7 +196,11 @@ impl<'t> Splitter<'t> {
     fn finish(&mut self, budget: &mut DecodeBudget) -> Result<(), DecodeError> {
         let mut cut = Vec::from_iter(self.cut.drain().map(|(_, (line, _))| line));
         cut.sort_unstable_by_key(|cut| cut.lines.first.start);
-        cut.into_iter().try_for_each(|line| self.push_wrapped(line, budget))
+        for mut line in cut {
+            line.opened.is_part = true;
+            self.push_wrapped(line, budget)?;
+        }
+        Ok(())
     }
 
     /// The next line, or the rest of a line behind an object.
@@ -317,7 +314,7 @@ impl<'t> Splitter<'t> {
     fn fields(&mut self, line: Line, read: ReadFields<'t>) {
         // What a client reads again as it sent it is one record.
         let is_kept = matches!(self.input.message(line.number).kind, Kind::Entry | Kind::Body);
-        let may_have_list = self.splits_lists && !is_kept && read.shape.is_none();
+        let may_have_list = !is_kept && read.shape.is_none();
         let Some(at) = may_have_list.then(|| document::list_in(&read.fields)).flatten() else {
             return self.push(line, Content::Fields(read));
         };
@@ -351,7 +348,7 @@ impl<'t> Splitter<'t> {
         };
         if opened.inner > 0 {
             self.last_source = opened.of_records.then_some(opened.source);
-        } else if join::continues(Tail::default(), text) {
+        } else if join::continues_any_record(text) {
             // syslog writes the further lines of a message without an envelope.
             opened.source = self.last_source.unwrap_or(BARE_SOURCE);
         }
@@ -448,8 +445,7 @@ impl<'t> Splitter<'t> {
     fn row(&mut self, line: Line, text: &'t str) -> bool {
         let message = self.input.message(line.number);
         let is_of_file = !message.is_event && message.kind != Kind::Syslog && !text.contains('\n');
-        let has_tables = self.finds_tables && (self.is_body() || !self.times.is_of_earlier_version);
-        if !is_of_file || !has_tables || self.format.describes_lines() {
+        if !is_of_file || self.format.describes_lines() {
             return false;
         }
         if self.directive(line, text) {

@@ -97,9 +97,13 @@ impl RecordStarts {
             let is_repeated = head.level.is_some() && self.head.0 == text[..head.names_end];
             self.head.0.replace_range(.., &text[..head.names_end]);
             (self.is_timed, self.head.1) = (true, head.level.is_some());
-            return !is_repeated
-                || is_long
-                || !join::may_be_of_trace(self.tail, &text[head.names_end..]);
+            let message = join::untagged(text, head.end).trim_end();
+            let may_follow = |stage| Tail { stage, ..Tail::default() }.takes_behind_head(message);
+            let is_of_trace = is_repeated
+                && join::may_be_of_trace(self.tail, &text[head.names_end..])
+                || head.level.is_some_and(|level| level.severity.is_error())
+                    && (may_follow(Stage::Empty) || may_follow(Stage::Thrown));
+            return is_long || !is_of_trace;
         }
         let is_of_trace =
             |tagged: Tagged<'_>| tagged.continues(Tail { stage: Stage::Thrown, ..self.tail });

@@ -1,5 +1,5 @@
 use std::collections::BTreeMap;
-pub(super) mod ways;
+pub(crate) mod ways;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -14,12 +14,12 @@ use crate::decode::{DecodeResult, Decoder};
 use crate::settings::IngestSettings;
 
 /// 2026-12-19T00:00:00Z
-pub(super) const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
+pub(crate) const ARRIVAL: UnixNanos = UnixNanos(1_797_638_400_000_000_000);
 
-pub(super) static DECODER: LazyLock<Decoder> =
+pub(crate) static DECODER: LazyLock<Decoder> =
     LazyLock::new(|| Decoder::new(IngestSettings::default()));
 
-pub(super) fn request(body: &[u8]) -> RawRequest {
+pub(crate) fn request(body: &[u8]) -> RawRequest {
     RawRequest {
         tenant: Tenant::default(),
         format: BodyFormat::TextLogs,
@@ -31,11 +31,11 @@ pub(super) fn request(body: &[u8]) -> RawRequest {
     }
 }
 
-pub(super) fn outcome(body: &[u8]) -> DecodeResult {
+pub(crate) fn outcome(body: &[u8]) -> DecodeResult {
     DECODER.decode(&request(body)).unwrap()
 }
 
-pub(super) fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
+pub(crate) fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
     let view = RecordsView::new(Signal::Logs, &outcome.decoded.records);
     let log = |row| match view.record(row) {
         Record::Log(log) => log,
@@ -44,30 +44,30 @@ pub(super) fn logs_of(outcome: &DecodeResult) -> Vec<Log> {
     (0..view.len()).map(log).collect()
 }
 
-pub(super) fn logs(body: &str) -> Vec<Log> {
+pub(crate) fn logs(body: &str) -> Vec<Log> {
     logs_of(&outcome(body.as_bytes()))
 }
 
-pub(super) fn one(body: &str) -> Log {
+pub(crate) fn one(body: &str) -> Log {
     let mut logs = logs(body);
     assert_eq!(logs.len(), 1, "{body}: {logs:#?}");
     logs.remove(0)
 }
 
-pub(super) fn text(log: &Log) -> &str {
+pub(crate) fn text(log: &Log) -> &str {
     log.body.as_ref().and_then(Value::as_str).unwrap_or("")
 }
 
-pub(super) fn texts(body: &str) -> Vec<String> {
+pub(crate) fn texts(body: &str) -> Vec<String> {
     logs(body).iter().map(|log| text(log).to_owned()).collect()
 }
 
-pub(super) fn attribute(log: &Log, key: &str) -> Option<String> {
+pub(crate) fn attribute(log: &Log, key: &str) -> Option<String> {
     log.common.attributes.iter().find(|(name, _)| name == key).map(|(_, value)| value.text())
 }
 
 /// `time level service text`; what is not there is a dash.
-pub(super) fn shown(log: &Log) -> String {
+pub(crate) fn shown(log: &Log) -> String {
     let time = match log.common.original_time {
         Some(_) => "-".to_owned(),
         None => {
@@ -81,7 +81,7 @@ pub(super) fn shown(log: &Log) -> String {
 }
 
 #[track_caller]
-pub(super) fn check(cases: &[(&str, &str)]) {
+pub(crate) fn check(cases: &[(&str, &str)]) {
     for (line, expected) in cases {
         assert_eq!(shown(&one(line)), *expected, "{line}");
     }
@@ -423,7 +423,7 @@ fn the_manual_lists_every_form_and_every_envelope() {
     assert!(missing.is_empty(), "docs/sending-data.md lacks {missing:?}");
 }
 
-pub(super) fn log_files(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn log_files(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { log_files(&path) } else { vec![path] }).collect()
 }

@@ -253,8 +253,7 @@ impl TextReader<'_> {
         let service = Some(if is_message { Evidence::Envelope } else { Evidence::Stated });
         let named = Some(&self.source.named_keys);
         let listed = shape.map(|shape| &*shape.candidates);
-        let is_of_earlier_version = self.times.is_of_earlier_version;
-        let keys = SourceKeys { named, listed, is_of_earlier_version };
+        let keys = SourceKeys { named, listed };
         entry.take_fields(fields, Weight { service, keys, ..Weight::WITHIN }, self.times);
     }
 }

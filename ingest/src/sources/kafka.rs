@@ -305,13 +305,6 @@ fn append(
     /// Each object of a list gets a copy of the key and the headers. A list that would need more
     /// stays one line.
     const COPIED_BYTES_MAX: usize = 16 << 20;
-    if reader.is_of_earlier_version() {
-        let is_text = !value.trim_ascii().is_empty() && !value.iter().take(1_024).any(is_control);
-        return match is_text && !value.starts_with(METRICS) {
-            true => reader.push(message, &reader.text(value)),
-            false => reader.reject(NO_TEXT),
-        };
-    }
     let Some(value) = text(value) else { return reader.reject(NO_TEXT) };
     if value.is_empty() {
         return reader.reject("the message is empty");

@@ -40,7 +40,6 @@ use self::years::Years;
 use self::zone_words::ZoneUses;
 use crate::decode::DecodeError;
 use crate::line_formats::{CompiledFormat, DateOrder, zone_of};
-use crate::notes;
 
 /// A time at the begin of a text.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -56,9 +55,6 @@ pub(crate) struct LeadingTimestamp {
 #[derive(Clone, Debug)]
 pub(crate) struct TimestampParser<'t> {
     arrival: UnixNanos,
-    /// Whether version 0.1.0 has accepted the request. Replay must find the records that it found:
-    /// they have ids, and some may be deleted. Each step of the reader can ask here.
-    pub(crate) is_of_earlier_version: bool,
     /// Of times that carry none.
     zone: RefCell<TimeZone>,
     zone_origin: Cell<ZoneOrigin>,
@@ -124,7 +120,6 @@ impl<'t> TimestampParser<'t> {
         Ok(TimestampParser {
             zone: zone.into(),
             zone_origin: origin.into(),
-            is_of_earlier_version: notes::is_of_earlier_version(request),
             ..TimestampParser::at(request.arrival)
         })
     }
@@ -133,7 +128,6 @@ impl<'t> TimestampParser<'t> {
     pub(crate) fn at(arrival: UnixNanos) -> TimestampParser<'static> {
         TimestampParser {
             arrival,
-            is_of_earlier_version: false,
             zone: TimeZone::UTC.into(),
             zone_origin: ZoneOrigin::Nothing.into(),
             lines: "",

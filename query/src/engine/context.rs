@@ -24,6 +24,7 @@ use crate::rollups::reader::Visit;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::warnings::NEWEST_SHARDS;
+use crate::search::whole_records::add_continuations;
 use crate::search::{self, warnings};
 use crate::services::requests::Resolved;
 use crate::stitch::{JourneyLimit, RecordVisitor};
@@ -164,13 +165,16 @@ impl QueryContext {
         || self.cancelled_flag.load(Ordering::Relaxed)
     }
 
-    /// Lets the bare words in the filter of `query` also find the records that carry them as ids.
-    pub(super) fn resolve_ids(
+    /// Lets the bare words in the filter of `query` also find the records that carry them as ids,
+    /// and those whose lines came in several requests.
+    pub(super) fn resolve_words(
         &self,
         query: &Query,
         predicate: &mut Predicate,
     ) -> Result<(), ReadError> {
-        add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())
+        add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())?;
+        add_continuations(predicate);
+        Ok(())
     }
 
     /// The notes of the parser and the warnings for a response. If the known fields cannot be read

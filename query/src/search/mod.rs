@@ -14,6 +14,7 @@ pub(crate) mod samples;
 pub(crate) mod skipped;
 pub(crate) mod usage;
 pub(crate) mod warnings;
+pub(crate) mod whole_records;
 
 use needle_storage::model::{Record, RecordId, UnixNanos};
 use needle_storage::predicate::Predicate;

@@ -7,7 +7,7 @@ use needle_api::MarkKind;
 use needle_sql::note_on_list;
 use needle_sql::steps::{Expression, Function, Part, Step};
 use needle_storage::FieldCounts;
-use needle_storage::model::{ORIGINAL_KEY, Within};
+use needle_storage::model::{EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, ORIGINAL_KEY, Within};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
 use crate::language::{
@@ -217,9 +217,10 @@ pub(super) fn keys(field: &Field) -> Option<&[String]> {
     field.keys().filter(|keys| keys[0] != "event.name")
 }
 
-/// Whether it is one of the places of `needle.line`. Many logs have their line in another one.
+/// Whether it is a place of `needle.line` or of the earlier parts of a log, which many logs lack.
 fn is_place_of_line(field: &Field) -> bool {
-    matches!(field, Field::Attribute(keys) if keys == &[ORIGINAL_KEY])
+    let is_place = |key: &str| [ORIGINAL_KEY, EARLIER_TEXT_KEY, EARLIER_LEVEL_KEY].contains(&key);
+    matches!(field, Field::Attribute(keys) if keys.len() == 1 && is_place(&keys[0]))
 }
 
 /// The name of a field as it is written in a query.

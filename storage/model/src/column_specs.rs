@@ -240,6 +240,10 @@ pub(crate) const EXCEPTION_PREFIX: &str = "exception.";
 pub const ORIGINAL_KEY: &str = "log.record.original";
 /// The attribute of a log whose lines go on with a log of an earlier request.
 pub const CONTINUES_KEY: &str = "needle.continues";
+/// The attribute of such a log with the message of the logs before it.
+pub const EARLIER_TEXT_KEY: &str = "needle.earlier_text";
+/// The attribute of such a log with the level of the first of them.
+pub const EARLIER_LEVEL_KEY: &str = "needle.earlier_level";
 /// The attribute of such a log with its whole stack trace so far, named as in ECS.
 pub const STACK_TRACE_KEY: &str = "error.stack_trace";
 /// The attribute with the message of an error whose body is something else.

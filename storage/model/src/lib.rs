@@ -39,8 +39,9 @@ mod within;
 pub use attributes_builder::AttributesBuilder;
 pub use builders::{LogRow, LogsBuilder, RowIds, SpanRow, SpansBuilder};
 pub use column_specs::{
-    CONTINUES_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY, RecordField, SENDER_KEY,
-    STACK_TRACE_KEY, attribute_column, attribute_key, column, dictionary_type, is_text_attribute,
+    CONTINUES_KEY, EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, ENVELOPE_SUFFIX, MESSAGE_KEY, ORIGINAL_KEY,
+    RecordField, SENDER_KEY, STACK_TRACE_KEY, attribute_column, attribute_key, column,
+    dictionary_type, is_text_attribute,
 };
 pub(crate) use column_specs::{EXCEPTION_PREFIX, time_type};
 pub use coverage::{Coverage, CoveredTime, ReadError, SHARD_FAILURE};

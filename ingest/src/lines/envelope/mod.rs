@@ -180,7 +180,7 @@ fn compose<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t
         || !is_column
         || !line[name_end..].starts_with(' ')
         || severity_of_word(name).is_some()
-        || super::groups::is_ids(name) && !times.is_of_earlier_version
+        || super::groups::is_ids(name)
         || !name.contains(|c: char| c.is_alphabetic())
     {
         return None;

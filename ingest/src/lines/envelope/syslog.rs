@@ -72,7 +72,7 @@ fn add_cisco<'t>(header: &mut Envelope<'t>, message: &'t str) {
     header.inner = message.len() - rest.trim_start_matches(['*', '.']).len();
 }
 
-pub(super) fn rfc_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let mut at = priority.map_or(0, |(_, end)| end);
     let has_version = line[at..].starts_with("1 ");
@@ -123,7 +123,7 @@ pub(super) fn rfc_5424<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option
     // rsyslog's `%msg%` keeps the blank that follows the tag of RFC 3164. More are an indentation.
     let message = message.trim_start_matches('\u{feff}');
     let bare = message.trim_start_matches(' ');
-    let is_indented = message.len() - bare.len() > 1 && !times.is_of_earlier_version;
+    let is_indented = message.len() - bare.len() > 1;
     let inner = line.len() - if is_indented { message.len() } else { bare.len() };
     let service = Some(name).filter(|name| *name != "-").map(Cow::Borrowed);
     Some(Envelope {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::Severity;
 
-use super::super::join::{self, Tail};
+use super::super::join;
 use super::super::text::{Parsed, TextReader};
 use super::super::{groups, head};
 use super::tokens::{CutLine, Token, shape_of};
@@ -103,7 +103,7 @@ impl<'t> Starts<'t> {
         let mut starts = Starts { groups: Vec::new(), plain: 0, timed: 0, has_long_message: false };
         let mut by_shape: BTreeMap<String, Group<'t>> = BTreeMap::new();
         let may_begin = |line: &&&str| {
-            !line.is_empty() && (!join::continues(Tail::default(), line) || join::is_padded(line))
+            !line.is_empty() && (!join::continues_any_record(line) || join::is_padded(line))
         };
         for line in lines.iter().filter(may_begin).filter(|line| !line.starts_with('{')) {
             let guessed = head::guess(line, times);

@@ -183,7 +183,6 @@ fn append(
     // (docs.fluentd.org, `message_key` and `path_key`).
     let is_of_line = |field: &Field<'_>| field.key == "message" || field.key == "tailed_path";
     if (json.starts_with("{\"message\":\"") || json.starts_with("{\"tailed_path\":"))
-        && !reader.is_of_earlier_version()
         && let Ok(fields) = reader.parse(&json)?
         && fields.iter().all(is_of_line)
     {

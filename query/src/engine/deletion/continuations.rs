@@ -1,4 +1,4 @@
-//! Finds the later parts of the records of a deletion. They have a copy of the deleted text.
+//! Finds the other parts of the records of a deletion. The later ones have a copy of its text.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use needle_storage::{ColumnScan, DeletedRecords};
 
 use super::FoundDeletion;
 use crate::engine::context::QueryContext;
-use crate::engine::views::continued::later_parts;
+use crate::engine::views::continued::other_parts;
 use crate::error::QueryError;
 
-/// Selects the continuations that a deletion lacks, if there are any.
+/// Selects the parts that a deletion lacks, if there are any.
 pub(super) fn of(
     context: &QueryContext,
     found: &FoundDeletion,
@@ -48,10 +48,10 @@ pub(super) fn of(
     let times = BTreeSet::from_iter(continued.iter().map(|(time, _)| *time));
     let matched = moments(&found.search.predicate, &|time| times.contains(&time))?;
 
-    let mut later = Vec::new();
+    let mut others = Vec::new();
     for (time, service) in continued.intersection(&matched) {
-        let ids = later_parts(context, (*time, service), &|id| listed.contains(id))?;
-        later.extend(ids.into_iter().map(|id| (id, *time)));
+        let ids = other_parts(context, (*time, service), &|id| listed.contains(id))?;
+        others.extend(ids.into_iter().map(|id| (id, *time)));
     }
-    Ok((!later.is_empty()).then(|| Predicate::Among(Arc::new(later.into_iter().collect()))))
+    Ok((!others.is_empty()).then(|| Predicate::Among(Arc::new(others.into_iter().collect()))))
 }

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use needle_storage::model::{
-    CONTINUES_KEY, MESSAGE_KEY, RecordId, RecordsView, STACK_TRACE_KEY, Signal, UnixNanos, column,
+    CONTINUES_KEY, EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, MESSAGE_KEY, RecordId, RecordsView,
+    STACK_TRACE_KEY, Signal, UnixNanos, column,
 };
 use needle_storage::predicate::{Field, FieldTest, Predicate};
 use twox_hash::XxHash3_64;
@@ -40,11 +41,28 @@ struct Part {
     /// The hashes of the texts that it may continue, the longest last. Empty unless it is a
     /// continuation with a stack trace.
     earlier_texts: Vec<u64>,
+    /// Whether it continues an error. It then counts even if a filter leaves out the earlier parts.
+    continues_error: bool,
     /// None until the errors are read.
     read: Option<(Shape, Occurrence)>,
 }
 
 impl Part {
+    /// Links a continuation also if it has no stack trace.
+    fn of_any(view: &RecordsView<'_>, row: usize) -> Part {
+        if attribute(view, row, CONTINUES_KEY).is_none() {
+            return Part { texts: texts_of(view, row), ..Part::default() };
+        }
+        let mut part = Part::of_continuation(view, row);
+        if let Some(earlier) = attribute(view, row, EARLIER_TEXT_KEY) {
+            let own = view.message(row).unwrap_or_default();
+            let wholes = ["\n", ""].map(|between| [&*earlier, between, &own].concat());
+            part.texts.extend(wholes.iter().filter_map(|whole| hash_of_lines(whole)));
+            part.earlier_texts.extend(hashes_of_starts(&earlier).pop());
+        }
+        part
+    }
+
     fn of_continuation(view: &RecordsView<'_>, row: usize) -> Part {
         let Some(whole) = attribute(view, row, STACK_TRACE_KEY) else {
             return Part { texts: texts_of(view, row), ..Part::default() };
@@ -54,10 +72,14 @@ impl Part {
         let mut starts = hashes_of_starts(&whole);
 
         // In a log that version 0.2.0 has written, the next part may begin with only its own lines.
-        let of_own = hashes_of_starts(&own).pop().filter(|hash| *hash != NO_LINES);
+        let of_own = hash_of_lines(&own);
         let texts = Vec::from_iter(starts.last().copied().into_iter().chain(of_own));
         starts.truncate(earlier_lines + 1);
-        Part { texts, earlier_texts: starts, read: None }
+        // A runtime may have cut the last of the earlier lines.
+        starts.extend(attribute(view, row, EARLIER_TEXT_KEY).and_then(|it| hash_of_lines(&it)));
+        let level = attribute(view, row, EARLIER_LEVEL_KEY);
+        let continues_error = matches!(level.as_deref(), Some("error" | "fatal"));
+        Part { texts, earlier_texts: starts, continues_error, read: None }
     }
 }
 
@@ -80,6 +102,11 @@ fn hashes_of_starts(text: &str) -> Vec<u64> {
         hashes.push(XxHash3_64::oneshot_with_seed(before, line.as_bytes()));
     }
     hashes
+}
+
+/// The hash of all lines of a text; none if it is blank.
+fn hash_of_lines(text: &str) -> Option<u64> {
+    hashes_of_starts(text).pop().filter(|hash| *hash != NO_LINES)
 }
 
 /// The hashes of the texts that the continuations of a record's own lines may begin with.
@@ -109,7 +136,8 @@ fn scan_texts(
     let cancelled = context.cancelled();
     let reader = Reader::new(&snapshot, &cancelled, (start, end));
     let columns = [column::RECORD_ID, column::TIMESTAMP, column::SERVICE_NAME, column::BODY];
-    let keys = [STACK_TRACE_KEY, MESSAGE_KEY, CONTINUES_KEY].map(str::to_owned).to_vec();
+    let keys = [STACK_TRACE_KEY, MESSAGE_KEY, CONTINUES_KEY, EARLIER_TEXT_KEY, EARLIER_LEVEL_KEY];
+    let keys = keys.map(str::to_owned).to_vec();
     let texts = Predicate::Field { field: Field::Attribute(keys), test: FieldTest::Exists };
     let predicate = Predicate::And(vec![among, filter]);
     reader.scan(&predicate, &columns, Some(&texts), &mut |view, rows| {
@@ -185,9 +213,8 @@ impl ContinuedErrors {
     }
 }
 
-/// The continuations that go on from the `chosen` records of a service at one time. Each has a
-/// copy of the text before it.
-pub(in crate::engine) fn later_parts(
+/// The other parts of the `chosen` records of a service at one time.
+pub(in crate::engine) fn other_parts(
     context: &QueryContext,
     (time, service): (UnixNanos, &str),
     is_chosen: &dyn Fn(RecordId) -> bool,
@@ -196,38 +223,36 @@ pub(in crate::engine) fn later_parts(
     let mut parts = BTreeMap::new();
     let moment = Scope { query: Query::default(), start, end };
     scan_texts(context, moment, Predicate::Signal(Signal::Logs), |view, row| {
-        let is_continuation = attribute(view, row, CONTINUES_KEY).is_some();
-        let part = match is_continuation {
-            true => Part::of_continuation(view, row),
-            false => Part { texts: texts_of(view, row), ..Part::default() },
-        };
-        parts.extend((view.service(row) == service).then(|| (view.record_id(row), part)));
+        if view.service(row) == service {
+            parts.insert(view.record_id(row), Part::of_any(view, row));
+        }
     })?;
 
-    // For each text: the parts that have it and are not continued yet, and whether each is chosen.
+    // For each text: the parts that have it. For each part: its first part, until it is continued.
     let mut open: HashMap<u64, Vec<usize>> = HashMap::new();
-    let mut states: Vec<Option<bool>> = Vec::new();
-    let mut later = Vec::new();
+    let mut firsts: Vec<Option<RecordId>> = Vec::new();
+    let mut records: HashMap<RecordId, Vec<RecordId>> = HashMap::new();
     for (id, Part { texts, earlier_texts, .. }) in parts {
-        let follows_chosen = earlier_texts.iter().rev().find_map(|text| {
+        let first = earlier_texts.iter().rev().find_map(|text| {
             let places = open.get_mut(text)?;
-            std::iter::from_fn(|| places.pop()).find_map(|at| states[at].take())
+            std::iter::from_fn(|| places.pop()).find_map(|at| firsts[at].take())
         });
-        let follows_chosen = follows_chosen.unwrap_or(false);
-        later.extend((follows_chosen && !is_chosen(id)).then_some(id));
+        let first = first.unwrap_or(id);
+        records.entry(first).or_default().push(id);
         for text in texts {
-            open.entry(text).or_default().push(states.len());
+            open.entry(text).or_default().push(firsts.len());
         }
-        states.push(Some(follows_chosen || is_chosen(id)));
+        firsts.push(Some(first));
     }
-    Ok(later)
+    let chosen = records.into_values().filter(|parts| parts.iter().any(|id| is_chosen(*id)));
+    Ok(chosen.flatten().filter(|id| !is_chosen(*id)).collect())
 }
 
 /// The parts of one moment for which no later part stands, unless they continue no error.
 fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occurrence)> {
     let mut counted: Vec<Option<(Shape, Occurrence)>> = Vec::new();
     let mut places_by_text: HashMap<u64, Vec<usize>> = HashMap::new();
-    for Part { texts, earlier_texts, read } in parts.into_values() {
+    for Part { texts, earlier_texts, continues_error, read } in parts.into_values() {
         // In data of version 0.2.0, the next part begins with the lines of a continuation that
         // has no stack trace. So these lines also lead to the latest error.
         let Some((shape, record)) = read else {
@@ -243,7 +268,7 @@ fn counted(parts: BTreeMap<RecordId, Part>) -> impl Iterator<Item = (Shape, Occu
             std::iter::from_fn(|| places.pop()).find_map(|at| counted[at].take())
         });
 
-        if shape.sign.is_some() || continued.is_some() {
+        if shape.sign.is_some() || continues_error || continued.is_some() {
             for text in texts {
                 places_by_text.entry(text).or_default().push(counted.len());
             }

@@ -12,7 +12,8 @@ use needle_storage::model::conventions::{
     duration_keys,
 };
 use needle_storage::model::{
-    self, CONTINUES_KEY, MESSAGE_KEY, ORIGINAL_KEY, STACK_TRACE_KEY, Value,
+    self, CONTINUES_KEY, EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, MESSAGE_KEY, ORIGINAL_KEY,
+    STACK_TRACE_KEY, Value,
 };
 use needle_storage::predicate::pasted_ids::is_certain_id;
 
@@ -226,6 +227,7 @@ fn kind_of_attribute(entry: &Entry, record: &Record, message: &str) -> Option<Pa
         "level" | "levelname" | "levelno" | "level_name" => repeats_level(entry, record),
         // Python's `logging` has the time of its record there.
         "asctime" => true,
+        EARLIER_LEVEL_KEY | EARLIER_TEXT_KEY => true,
         _ => matches!(key, MESSAGE_KEY | CONTINUES_KEY | ORIGINAL_KEY | "log.file.path"),
     };
     // A log without a body has taken its message from its exception.

@@ -564,6 +564,11 @@ impl FieldTest {
         value_test::owned_value_holds(self, value)
     }
 
+    /// Whether a log passes it as a test of its level, by the number of that level alone.
+    pub fn passes_level(&self, severity: crate::Severity) -> bool {
+        evaluate::severity_number_holds(self, severity).unwrap_or(false)
+    }
+
     /// The same test for whole values only.
     pub fn of_whole(&self) -> &FieldTest {
         match self {

@@ -6,10 +6,12 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use serde_json::json;
 
-use super::joining_tests::{FAILED, FRAME, MONOLOG, PAID, TABLE, THROWN, events, rails, sent};
-use super::tests::ways::{WAYS, Way};
-use super::tests::{ARRIVAL, DECODER, request};
 use crate::decode::Decoder;
+use crate::lines::joining_tests::{
+    FAILED, FRAME, MONOLOG, PAID, TABLE, THROWN, events, rails, sent,
+};
+use crate::lines::tests::ways::{WAYS, Way};
+use crate::lines::tests::{ARRIVAL, DECODER, request};
 use crate::settings::IngestSettings;
 
 /// Replays a request of 0.2.0, and returns the lines of each record.
@@ -42,20 +44,6 @@ fn each_id_keeps_its_lines() {
     check(events(&["started", "user paid", THROWN, "stopped"]), &[1, 2, 1]);
     check(events(&[FAILED, "no card", "cache warmed", PAID, PAID]), &[3, 1, 1]);
     check(request(TABLE.as_bytes()), &[1, 2, 1]);
-}
-
-#[test]
-fn differences_that_cancel_out_move_no_id() {
-    let mut lines = sent([
-        (1, PAID),
-        (3_001, THROWN),
-        (3_002, FAILED),
-        (3_003, FRAME),
-        (3_004, FRAME),
-        (3_005, PAID),
-    ]);
-    lines[4].order = 1;
-    check(Way::named("Collector, pod").request(&lines), &[2, 2, 1, 1]);
 }
 
 #[test]

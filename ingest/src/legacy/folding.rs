@@ -1,10 +1,10 @@
 //! Fits a request of the log into the record ids that it got on arrival.
 //!
-//! An earlier version may have found fewer records in a request than this one does. The ids of the
-//! request are fixed, so replay *folds* each surplus record into the record before it. It folds the
-//! records that lose least by it: those of the same service, and closest in time.
+//! The ids of a request are fixed, so replay *folds* each surplus record into the record of its
+//! service before it. It folds those that look least like records of their own.
 
 use std::cmp::Reverse;
+use std::collections::HashMap;
 
 use needle_storage::DecodedRequest;
 use needle_storage::model::message::place_of;
@@ -12,20 +12,36 @@ use needle_storage::model::{
     Log, ORIGINAL_KEY, Record, RecordsView, Signal, Value, record_batches,
 };
 
+use crate::lines::continues_any_record;
+
 /// A record takes the ids of folded ones until it has so many.
 const IDS_MAX: usize = 16;
 
-/// Folds logs until at most so many are left.
-pub(crate) fn fold(decoded: &mut DecodedRequest, records_max: usize) {
+/// Folds logs until at most so many are left. The rows for which `begins_record` holds come last.
+pub(crate) fn fold(
+    decoded: &mut DecodedRequest,
+    records_max: usize,
+    begins_record: impl Fn(usize) -> bool,
+) {
     let surplus = decoded.records.num_rows().saturating_sub(records_max.max(1));
     if surplus == 0 || decoded.signal != Signal::Logs {
         return;
     }
     let view = RecordsView::new(Signal::Logs, &decoded.records);
+    let mut last_rows = HashMap::new();
+    let earlier =
+        Vec::from_iter((0..view.len()).map(|row| last_rows.insert(view.service(row), row)));
     let cost = |row: usize| {
-        let is_other = view.service(row) != view.service(row - 1);
+        let marks = [
+            earlier[row].is_none(),
+            begins_record(row),
+            view.severity(row).0 > 0,
+            view.request_ids(row).next().is_some(),
+            !continues_any_record(view.body(row).unwrap_or_default()),
+        ];
+        let gap = earlier[row].map(|before| view.time(row).0.abs_diff(view.time(before).0));
         // Reversed bits spread the folds evenly over records of equal cost.
-        (is_other, view.time(row).0.abs_diff(view.time(row - 1).0), Reverse(row.reverse_bits()))
+        (marks, gap, Reverse(row.reverse_bits()))
     };
     let mut order = Vec::from_iter(1..view.len());
     order.sort_by_cached_key(|row| cost(*row));
@@ -33,10 +49,14 @@ pub(crate) fn fold(decoded: &mut DecodedRequest, records_max: usize) {
     order[..surplus].iter().for_each(|row| is_folded[*row] = true);
 
     let mut kept: Vec<Record> = Vec::new();
+    // For each row, the kept record that has its lines.
+    let mut owners: Vec<usize> = Vec::new();
     let mut reader = view.reader();
     for (row, is_folded) in is_folded.into_iter().enumerate() {
-        match (kept.last_mut(), reader.record(row)) {
-            (Some(Record::Log(before)), Record::Log(log)) if is_folded => add(before, log),
+        let owner = if is_folded { owners[earlier[row].unwrap_or(row - 1)] } else { kept.len() };
+        owners.push(owner);
+        match (kept.get_mut(owner), reader.record(row)) {
+            (Some(Record::Log(before)), Record::Log(log)) => add(before, log),
             (_, record) => kept.push(record),
         }
     }
