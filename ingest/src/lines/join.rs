@@ -27,8 +27,9 @@ impl Tail {
             && (is_indented(line)
                 || is_within_stack(line)
                 || is_of_trace(line) && !is_exception(line));
-        // Rust writes the reason of a panic on the line below it.
-        let takes_next = line.ends_with(':') && is_rust_panic(line);
+        // Rust writes the reason of a panic on the line below it, and so do some exceptions.
+        let takes_next = line.trim_end().ends_with(':')
+            && (is_rust_panic(line) || is_exception(line) || line.starts_with("Caused by: "));
         let is_error_named = match begins {
             true => is_goroutine(line) || line.starts_with("#0 "),
             false => self.is_error_named,

@@ -291,10 +291,14 @@ impl<'t> InputReader<'_, '_, 't> {
         let is_timed = format.is_timed()
             || format.describes_lines() && format.stated.joins_plain_lines.is_none();
         let has_heads = is_timed || format.has_heads();
-        let Some((record_time, Some(open))) = self.open(*source).map(|it| (it.entry.time, it.open))
-        else {
+        let input = self.input;
+        let Some((record, open)) = self.open(*source).and_then(|it| Some((&*it, it.open?))) else {
             return false;
         };
+        // A guessed year shows no other day.
+        let first = &input.text[record.lines.first.inner..record.lines.first.end];
+        let record_time = record.entry.time;
+        let dated_time = || record_time.filter(|_| lacks_year(first) != Some(true));
         let head = if let Parsed::Message(head) = parsed { Some(head) } else { None };
         let has_level = head.is_some_and(|head| head.level.is_some());
         // A few lines give no layout.
@@ -319,7 +323,7 @@ impl<'t> InputReader<'_, '_, 't> {
         }
 
         // The syntax of a stack trace counts more than a level, and less than a time.
-        if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, record_time)) {
+        if parsed.is_record() && !head.is_some_and(|it| self.is_quoted(it, &open, dated_time)) {
             return false;
         }
         if has_level && open.tail.takes(text) || !has_level && join::continues(open.tail, text) {
@@ -332,10 +336,17 @@ impl<'t> InputReader<'_, '_, 't> {
 
     /// Whether the time at the start of a line is what the open record speaks about, as in the rows
     /// of a table: the line lacks the level that the record has, and its time is of another day.
-    fn is_quoted(&self, head: &Head<'_>, open: &OpenEnd, record_time: Option<UnixNanos>) -> bool {
+    fn is_quoted(
+        &self,
+        head: &Head<'_>,
+        open: &OpenEnd,
+        record_time: impl Fn() -> Option<UnixNanos>,
+    ) -> bool {
         const DAY_NS: u64 = 86_400_000_000_000;
         let time = || Some(self.times.leading(head.time.filter(|text| has_year(text))?)?.time);
-        open.names_end.is_some() && head.level.is_none() && !is_within(record_time, time(), DAY_NS)
+        open.names_end.is_some()
+            && head.level.is_none()
+            && !is_within(record_time(), time(), DAY_NS)
     }
 
     /// The head of `worker: 2026/12/20 10:05:02 job failed`. A time behind one word is in doubt,

@@ -333,12 +333,13 @@ fn stern<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>>
     Some(Envelope { sign, ..of_pod(&line[..inner - 1], pod, container, inner) })
 }
 
-/// Runtimes write nanoseconds, or .NET's ticks, before every line, whatever the line holds.
+/// Runtimes write nanoseconds, or .NET's ticks, before every line, whatever the line holds. Go's
+/// `RFC3339Nano` leaves out the zeros at the end.
 fn timestamped<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let (stamp, inner) =
         stamp(line).filter(|(stamp, _)| stamp.len() >= 28 && stamp.as_bytes()[19] == b'.')?;
     let digits = stamp[20..].bytes().take_while(u8::is_ascii_digit).count();
-    matches!(digits, 7 | 9).then(|| times.end_of_time(stamp)).flatten()?;
+    matches!(digits, 7..=9).then(|| times.end_of_time(stamp)).flatten()?;
     Some(Envelope { time: Some(stamp), inner, ..Envelope::default() })
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::Severity;
 
-use super::super::join;
+use super::super::join::{self, Tail};
 use super::super::text::{Parsed, TextReader};
 use super::super::{groups, head};
 use super::tokens::{CutLine, Token, shape_of};
@@ -102,8 +102,13 @@ impl<'t> Starts<'t> {
     fn of(lines: &[&'t str], decoder: &Decoder, times: &TimestampParser<'_>) -> Starts<'t> {
         let mut starts = Starts { groups: Vec::new(), plain: 0, timed: 0, has_long_message: false };
         let mut by_shape: BTreeMap<String, Group<'t>> = BTreeMap::new();
+        let mut tail = Tail::default();
         let may_begin = |line: &&&str| {
-            !line.is_empty() && (!join::continues_any_record(line) || join::is_padded(line))
+            let is_inside = tail.is_trace() && join::continues(tail, line) || tail.takes_next;
+            let is_part = join::continues_any_record(line) && !join::is_padded(line)
+                || is_inside && head::guess(line, times).time.is_none();
+            tail = if is_part { tail.after(line) } else { Tail::default().after(line) };
+            !line.is_empty() && !is_part
         };
         for line in lines.iter().filter(may_begin).filter(|line| !line.starts_with('{')) {
             let guessed = head::guess(line, times);

@@ -6,7 +6,7 @@ use needle_storage::predicate::number;
 use super::super::key_words::{
     DURATION_WORDS, ERROR_WORDS, METHOD_WORDS, STATUS_WORDS, TARGET_WORDS,
 };
-use super::super::request_text::{LAST_NUMBER, is_method, is_url};
+use super::super::request_text::{LAST_NUMBER, LAST_WORD, is_method, is_url};
 use super::super::roles::{milliseconds_of, status_of};
 use super::is_share;
 use super::table::{Column, Table};
@@ -100,7 +100,8 @@ fn duration_columns<'t>(
     let lengths = table
         .columns
         .iter()
-        .filter(|it| it.has_share(90, is_length) && !it.words.has(&OTHER_OWNERS));
+        .filter(|it| it.key != LAST_WORD && !it.words.has(&OTHER_OWNERS))
+        .filter(|it| it.has_share(90, is_length));
     let of_requests = |column: &&Column| column.values.iter().any(|(row, _)| is_request(*row));
     let mut all = Vec::from_iter(lengths.clone().filter(of_requests));
     let are_of_requests = (0..table.rows.len()).any(is_request);
