@@ -25,6 +25,8 @@ pub(crate) struct Decoder {
     pub(crate) sources: Arc<KnownSources>,
     /// Whether the result has the lines that each record was read from.
     pub(crate) keeps_lines: bool,
+    /// Whether it only samples the lines of a body, but for the last ones.
+    pub(crate) only_samples: bool,
     pub(crate) open_records: Arc<OpenRecords>,
 }
 
@@ -37,6 +39,7 @@ impl Decoder {
             ids,
             line_formats,
             keeps_lines: false,
+            only_samples: false,
             sources: Arc::default(),
             open_records: Arc::default(),
         }

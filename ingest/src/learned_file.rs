@@ -27,24 +27,28 @@ const GUESSED_ZONE: &str =
 const ID_BYTES_MIN: usize = 8;
 
 static DECODER: LazyLock<Decoder> = LazyLock::new(|| Decoder::new(IngestSettings::default()));
+static SAMPLER: LazyLock<Decoder> =
+    LazyLock::new(|| Decoder { only_samples: true, ..Decoder::new(IngestSettings::default()) });
 
 /// The formats of the sources in one file.
 #[derive(Clone, Debug, Default)]
 pub struct LearnedFile {
     formats: Vec<LearnedFormat>,
-    /// The time of the first line with each id. Without a zone, it is read as UTC.
-    id_times: HashMap<String, UnixNanos>,
-    names_zone: bool,
+    /// Whether its last lines have times that name no zone.
+    lacks_zone: bool,
 }
+
+/// The time of the first line with each id.
+pub type IdTimes = HashMap<String, UnixNanos>;
 
 impl LearnedFile {
     /// Learns from some parts of a file. With a `time`, the last of them is its end. A file that
     /// `is_growing` gives no format for a source with few lines.
     pub fn of(parts: &[RawRequest], time: Option<FileTime<'_>>, is_growing: bool) -> LearnedFile {
-        let Some(Ok(times)) = parts.last().map(TimestampParser::of) else {
+        let Some((last, Ok(times))) = parts.last().map(|it| (it, TimestampParser::of(it))) else {
             return LearnedFile::default();
         };
-        let mut results = Vec::from_iter(parts.iter().flat_map(|part| DECODER.read(part)));
+        let mut results = Vec::from_iter(parts.iter().flat_map(|part| SAMPLER.read(part)));
         let mut samples: BTreeMap<SourceName, Vec<_>> = BTreeMap::new();
         for source in results.iter_mut().flat_map(|result| &mut result.sources) {
             samples.entry(source.name.clone()).or_default().append(&mut source.sample);
@@ -56,57 +60,26 @@ impl LearnedFile {
             let learned = learner.learn(&sample);
             LearnedFormat { format: LineFormat { service, file, ..learned.format }, ..learned }
         };
-        let formats = Vec::from_iter(samples.into_iter().map(learn));
+        let mut file =
+            LearnedFile { formats: samples.into_iter().map(learn).collect(), lacks_zone: false };
 
-        // The general rules have found most times and ids already.
-        let counts = counts_of(&results);
-        let may_add = |learned: &LearnedFormat| {
-            let format = &learned.format;
-            let has_ids = format.id_key.is_some()
-                || format.layouts.iter().flatten().any(|layout| layout.contains("{id}"));
-            has_ids && counts.with_id == 0
-                || 2 * counts.with_time < counts.records
-                || format.date_order.is_some()
-        };
-        if formats.iter().any(may_add) {
-            let json = formats.iter().flat_map(|learned| serde_json::to_string(&learned.format));
-            let json = Vec::from_iter(json).join(",");
-            let read = |part| DECODER.read(&notes::with_formats(part, &json));
-            results = parts.iter().flat_map(read).collect();
-        }
-
-        let mut file = LearnedFile { formats, ..LearnedFile::default() };
-        file.note_ids(&results);
-        let end = results.last().into_iter().flat_map(|result| &result.sources);
-        let clock = end.filter_map(|source| source.latest_clock).max();
+        // The general rules have read the times of the last lines already, if they know their form.
+        let has_order = file.formats.iter().any(|learned| learned.format.date_order.is_some());
+        let sampled = results.pop().filter(|end| has_times(end) && !has_order);
+        let Some(end) = sampled.or_else(|| file.read(last)) else { return file };
+        file.lacks_zone = counts_of(&end).without_zone > 0;
+        let clock = end.sources.iter().filter_map(|source| source.latest_clock).max();
         if let Some((zone, is_guess)) = clock.zip(time).and_then(|it| zones::of_file(it.0, it.1)) {
             file.set_zone(&zone, is_guess);
         }
         file
     }
 
-    /// Whether the times of some lines lack their zone.
-    pub fn lack_zone(lines: &RawRequest) -> bool {
-        DECODER.read(lines).is_ok_and(|result| counts_of(&[result]).without_zone > 0)
-    }
-
-    /// Notes the times of the ids, if all lines name their zone or none does.
-    fn note_ids(&mut self, results: &[DecodeResult]) {
-        let SourceCounts { records, with_time, without_zone, .. } = counts_of(results);
-        self.names_zone = without_zone == 0;
-        if 2 * with_time < records || !self.names_zone && 10 * without_zone < 9 * with_time {
-            return;
-        }
-        for result in results {
-            let view = RecordsView::new(Signal::Logs, &result.decoded.records);
-            for row in 0..view.len() {
-                let request_id = view.request_ids(row).next().map(str::to_owned);
-                let ids = request_id.into_iter().chain(view.trace_id(row).map(|id| id.to_string()));
-                for id in ids.filter(|id| id.len() >= ID_BYTES_MIN) {
-                    self.id_times.entry(id).or_insert(view.time(row));
-                }
-            }
-        }
+    /// Reads a part with these formats. A time that names no zone is read as UTC.
+    fn read(&self, part: &RawRequest) -> Option<DecodeResult> {
+        let without_zone = |it: &LearnedFormat| LineFormat { timezone: None, ..it.format.clone() };
+        let json = self.formats.iter().flat_map(|it| serde_json::to_string(&without_zone(it)));
+        DECODER.read(&notes::with_formats(part, &Vec::from_iter(json).join(","))).ok()
     }
 
     fn set_zone(&mut self, zone: &str, is_guess: bool) {
@@ -117,23 +90,50 @@ impl LearnedFile {
         }
     }
 
-    /// Whether nothing has proved its zone, and the ids of another file may do so.
+    /// Whether some times in a part of a file name no zone.
+    pub fn lacks_zone_in(part: &RawRequest) -> bool {
+        SAMPLER.read(part).is_ok_and(|result| counts_of(&result).without_zone > 0)
+    }
+
+    /// Whether its times name no zone, and nothing has proved one.
     pub fn wants_zone(&self) -> bool {
         let is_open = |learned: &LearnedFormat| {
             learned.format.timezone.is_none() || learned.guesses.iter().any(|it| it == GUESSED_ZONE)
         };
-        !self.names_zone && !self.id_times.is_empty() && self.formats.iter().all(is_open)
+        self.lacks_zone && self.formats.iter().all(is_open)
     }
 
-    /// Takes the zone in which its ids have the times that they have in files with a zone.
-    pub fn take_zone(&mut self, others: &[LearnedFile], machine_zone: Option<&str>) {
-        let others = others.iter().filter(|other| other.names_zone);
-        let pairs = others.flat_map(|other| {
-            self.id_times.iter().filter_map(|(id, clock)| Some((*clock, *other.id_times.get(id)?)))
-        });
+    /// The times of the ids in those of its parts whose lines name their zone.
+    pub fn zoned_id_times(&self, parts: &[RawRequest]) -> IdTimes {
+        self.id_times(parts, |counts| counts.without_zone == 0)
+    }
+
+    /// Takes the zone in which the ids in its parts have these times.
+    pub fn take_zone(&mut self, parts: &[RawRequest], known: &IdTimes, machine_zone: Option<&str>) {
+        if known.is_empty() {
+            return;
+        }
+        let own = self.id_times(parts, |counts| 10 * counts.without_zone >= 9 * counts.with_time);
+        let pairs = own.iter().filter_map(|(id, clock)| Some((*clock, *known.get(id)?)));
         if let Some(zone) = zones::of_shared_ids(&Vec::from_iter(pairs), machine_zone) {
             self.set_zone(&zone, false);
         }
+    }
+
+    fn id_times(&self, parts: &[RawRequest], is_wanted: fn(SourceCounts) -> bool) -> IdTimes {
+        let mut times = IdTimes::new();
+        let results = parts.iter().filter_map(|part| self.read(part));
+        for result in results.filter(|result| has_times(result) && is_wanted(counts_of(result))) {
+            let view = RecordsView::new(Signal::Logs, &result.decoded.records);
+            for row in 0..view.len() {
+                let request_id = view.request_ids(row).next().map(str::to_owned);
+                let ids = request_id.into_iter().chain(view.trace_id(row).map(|id| id.to_string()));
+                for id in ids.filter(|id| id.len() >= ID_BYTES_MIN) {
+                    times.entry(id).or_insert(view.time(row));
+                }
+            }
+        }
+        times
     }
 
     /// Whether its dates allow two orders of day and month.
@@ -170,10 +170,16 @@ fn guesses_date_order(learned: &LearnedFormat) -> bool {
     learned.guesses.iter().any(|guess| guess.starts_with(GUESSED_ORDER))
 }
 
-fn counts_of(results: &[DecodeResult]) -> SourceCounts {
+fn counts_of(result: &DecodeResult) -> SourceCounts {
     let mut counts = SourceCounts::default();
-    for source in results.iter().flat_map(|result| &result.sources) {
+    for source in &result.sources {
         counts.add(source.counts);
     }
     counts
+}
+
+/// Whether most of its records have a time.
+fn has_times(result: &DecodeResult) -> bool {
+    let counts = counts_of(result);
+    2 * counts.with_time > counts.records
 }

@@ -309,6 +309,9 @@ impl<'t> InputReader<'_, '_, 't> {
             );
         }
 
+        if carried.is_none() && self.is_only_sampled(&around) {
+            return Ok(());
+        }
         let Around { source, lines, entry, opened, .. } = around;
         let is_member = lines.first.start == lines.first.end;
         let member = is_member.then(|| to_json(&fields));
@@ -348,6 +351,13 @@ impl<'t> InputReader<'_, '_, 't> {
         Ok(())
     }
 
+    fn is_only_sampled(&self, around: &Around<'_>) -> bool {
+        /// The last lines show the zone of a file.
+        const END_BYTES: usize = 1 << 10;
+        self.request.decoder.only_samples
+            && around.lines.last().end + END_BYTES < self.input.text.len()
+    }
+
     /// Whether its envelope lets an object join the open record.
     fn takes_object(&mut self, around: &Around<'t>) -> bool {
         let stamp = self.open(around.source).and_then(|record| record.open?.time);
@@ -368,6 +378,9 @@ impl<'t> InputReader<'_, '_, 't> {
                 &text,
                 around.entry.sender().is_some(),
             );
+        }
+        if self.is_only_sampled(&around) {
+            return Ok(());
         }
         times.in_format(&reading.format, || {
             let (Cow::Borrowed(line), Some(prefix)) = (&text, &reading.format.prefix) else {

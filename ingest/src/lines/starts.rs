@@ -39,6 +39,11 @@ pub(super) struct RecordStarts {
     outline: Option<Outline>,
     /// The lines since the last start.
     lines: usize,
+    /// The last line that began with a time, up to the end of that time.
+    stamp: Vec<u8>,
+    has_envelopes: bool,
+    /// The last line, if its time alone has shown that it begins a record.
+    unread: String,
 }
 
 impl RecordStarts {
@@ -48,9 +53,37 @@ impl RecordStarts {
 
     /// Takes the next line, and returns whether a record begins with it.
     pub(super) fn next(&mut self, line: &str) -> bool {
+        // Most lines need no more than this test. Only a line that fails it needs the one before.
+        if self.has_next_stamp(line) {
+            let length = self.stamp.len();
+            self.stamp.copy_from_slice(&line.as_bytes()[..length]);
+            self.unread.replace_range(.., line);
+            return true;
+        }
+        if !self.unread.is_empty() {
+            let unread = std::mem::take(&mut self.unread);
+            self.read(&unread);
+        }
+        self.read(line)
+    }
+
+    /// Whether a line begins with another time in the form of the last, and does not end as a line
+    /// of Ruby's stack traces does.
+    fn has_next_stamp(&self, line: &str) -> bool {
+        let Some(start) = line.as_bytes().get(..self.stamp.len()) else { return false };
+        let is_alike =
+            |(own, last): (&u8, &u8)| own == last || own.is_ascii_digit() && last.is_ascii_digit();
+        !self.has_envelopes
+            && *start != *self.stamp
+            && start.iter().zip(&self.stamp).all(is_alike)
+            && !line.ends_with(['\'', ':', ']', ' '])
+    }
+
+    fn read(&mut self, line: &str) -> bool {
         let times = TimestampParser::at(UnixNanos(0));
         let was_part = self.is_part.contains(&true);
         let (text, of_records) = self.unwrap(line, &times);
+        self.has_envelopes |= text.len() < line.len();
         let begins = !was_part && !text.trim().is_empty() && self.begins(&text, of_records, &times);
         self.tail = if begins { Tail::of(&text) } else { self.tail.after(&text) };
         self.lines = if begins { 0 } else { self.lines + 1 };
@@ -87,8 +120,15 @@ impl RecordStarts {
         if join::is_indented(text) && !join::is_padded(text) {
             return false;
         }
+        let has_pairs = text.split(' ').next().is_some_and(|word| word.contains('='));
+        if has_pairs && text.contains("level=") && !join::continues(self.tail, text) {
+            return true;
+        }
         let (head, is_long) = (head::guess(text, times), self.lines >= PLAIN_LINES_MAX);
-        if head.time.is_some() && !head.is_time_doubtful {
+        if let Some(time) = head.time.filter(|_| !head.is_time_doubtful) {
+            let start = text.len() - time.len();
+            let end = times.end_of_time(time).filter(|_| start <= 1).map_or(0, |end| start + end);
+            self.stamp.splice(.., text[..end].bytes());
             if join::detail_of(&self.first, text).is_some() {
                 return false;
             }
@@ -111,11 +151,11 @@ impl RecordStarts {
         {
             return false;
         }
-        let has_pairs = text.split(' ').next().is_some_and(|word| word.contains('='));
         if is_long {
-            *self = RecordStarts { is_part: self.is_part, ..RecordStarts::default() };
+            let (is_part, has_envelopes) = (self.is_part, self.has_envelopes);
+            *self = RecordStarts { is_part, has_envelopes, ..RecordStarts::default() };
         }
-        if of_records || is_long || text.starts_with('{') || has_pairs && text.contains("level=") {
+        if of_records || is_long || text.starts_with('{') {
             return true;
         }
         if self.is_timed {

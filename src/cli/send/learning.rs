@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp};
-use needle_ingest::{FileTime, LearnedFile, LineCutter};
+use needle_ingest::{FileTime, IdTimes, LearnedFile, LineCutter};
+use needle_storage::RawRequest;
 use needle_storage::model::UnixNanos;
 use parking_lot::Mutex;
 
@@ -35,19 +36,16 @@ const LIVE_AGE_MAX: SignedDuration = SignedDuration::from_secs(30);
 /// What the server is told about an input that is read once. `first` is its first body.
 pub(super) fn describe_input(command: &SendCommand, input: &Input, first: &[u8]) -> Parameters {
     let is_pipe = !input.is_file();
-    let mut learned = learn(command, input, first, is_pipe);
+    let (mut learned, parts) = learn(command, input, first, is_pipe);
     if learned.guesses_date_order() && !is_pipe {
-        let all = command.all_learned.get_or_init(|| learn_all(command, |_, _| true));
-        all.iter().for_each(|other| learned.take_date_order(other));
+        let learn = || learn_all(command, |_, _| true, |file, _| file);
+        for other in command.all_learned.get_or_init(learn) {
+            learned.take_date_order(other);
+        }
     }
     if learned.wants_zone() && !is_pipe {
-        let may_have_zone = |file: &Input, start: &[u8]| {
-            !LearnedFile::lack_zone(
-                &Target::Lines.request(start.into(), &parameters(command, file)),
-            )
-        };
-        let others = command.learned_with_zone.get_or_init(|| learn_all(command, may_have_zone));
-        learned.take_zone(others, machine_zone().as_deref());
+        let known = command.zoned_ids.get_or_init(|| zoned_ids(command));
+        learned.take_zone(&parts, known, machine_zone().as_deref());
     }
     describe(learned.to_json(), is_pipe.then(|| uuid::Uuid::new_v4().simple().to_string()))
 }
@@ -75,7 +73,7 @@ impl LearnedLogs {
         let log = Input { metadata: path.metadata().ok(), ..log.clone() };
         let is_live = log.exactly_modified().is_some_and(|it| it + LIVE_AGE_MAX > Timestamp::now());
         let known = self.0.lock().get(&path).cloned();
-        let learned = known.unwrap_or_else(|| learn(command, &log, body, is_live).to_json());
+        let learned = known.unwrap_or_else(|| learn(command, &log, body, is_live).0.to_json());
 
         let mut all = self.0.lock();
         if all.len() >= LOGS_MAX {
@@ -86,8 +84,23 @@ impl LearnedLogs {
     }
 }
 
-/// Learns each file of a command whose start `is_wanted`.
-fn learn_all(command: &SendCommand, is_wanted: impl Fn(&Input, &[u8]) -> bool) -> Vec<LearnedFile> {
+/// The ids in the samples of those files of a command that name their zone.
+fn zoned_ids(command: &SendCommand) -> IdTimes {
+    let may_have_zone = |file: &Input, start: &[u8]| {
+        !LearnedFile::lacks_zone_in(
+            &Target::Lines.request(start.into(), &parameters(command, file)),
+        )
+    };
+    let all = learn_all(command, may_have_zone, |file, parts| file.zoned_id_times(parts));
+    all.into_iter().flatten().collect()
+}
+
+/// Learns each file of a command whose start `is_wanted`, and passes it to `take` with its sample.
+fn learn_all<T>(
+    command: &SendCommand,
+    is_wanted: impl Fn(&Input, &[u8]) -> bool,
+    take: impl Fn(LearnedFile, &[RawRequest]) -> T,
+) -> Vec<T> {
     const TESTED_BYTES: u64 = 2 << 10;
     let mut all = Vec::new();
     let learn_file = |file: &Input, reader: Reader| {
@@ -96,7 +109,8 @@ fn learn_all(command: &SendCommand, is_wanted: impl Fn(&Input, &[u8]) -> bool) -
         reader.read_to_end(&mut first).ok().filter(|_| is_wanted(file, &first))?;
         reader.set_limit((BATCH_BYTES - first.len()) as u64);
         reader.read_to_end(&mut first).ok()?;
-        Some(learn(command, file, &first, false))
+        let (learned, parts) = learn(command, file, &first, false);
+        Some(take(learned, &parts))
     };
     let inputs = input::find(&command.files).map(|it| it.inputs).unwrap_or_default();
     for input in inputs.iter().filter(|input| input.is_file()) {
@@ -109,9 +123,15 @@ fn learn_all(command: &SendCommand, is_wanted: impl Fn(&Input, &[u8]) -> bool) -
     all
 }
 
-fn learn(command: &SendCommand, input: &Input, first: &[u8], is_growing: bool) -> LearnedFile {
+/// Returns the formats of an input, and the parts of its sample.
+fn learn(
+    command: &SendCommand,
+    input: &Input,
+    first: &[u8],
+    is_growing: bool,
+) -> (LearnedFile, Vec<RawRequest>) {
     if command.format == Format::Raw {
-        return LearnedFile::default();
+        return Default::default();
     }
     let (parts, has_end) = sample(input, first);
     let parameters = parameters(command, input);
@@ -123,7 +143,7 @@ fn learn(command: &SendCommand, input: &Input, first: &[u8], is_growing: bool) -
         let may_be_copy = input.metadata.as_ref().is_some_and(was_written_at_once);
         Some(FileTime { modified, may_be_copy, machine_zone: zone.as_deref() })
     };
-    LearnedFile::of(&parts, time().filter(|_| has_end), is_growing)
+    (LearnedFile::of(&parts, time().filter(|_| has_end), is_growing), parts)
 }
 
 fn was_written_at_once(file: &Metadata) -> bool {

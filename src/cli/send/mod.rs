@@ -39,7 +39,7 @@ use std::time::Instant;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use needle_ingest::{Charset, LearnedFile, LineCutter, TextNotice};
+use needle_ingest::{Charset, IdTimes, LearnedFile, LineCutter, TextNotice};
 
 use super::arguments::time::{self, human_duration};
 use super::arguments::{FileFormat as Format, ServerArguments};
@@ -134,9 +134,9 @@ pub(crate) struct SendCommand {
     /// The formats of all files, once one of them needs the dates of the others.
     #[arg(skip)]
     all_learned: Arc<OnceLock<Vec<LearnedFile>>>,
-    /// Those of the files with a zone, once another one needs the times of their ids.
+    /// The ids of the files with a zone, once another file needs their times.
     #[arg(skip)]
-    learned_with_zone: Arc<OnceLock<Vec<LearnedFile>>>,
+    zoned_ids: Arc<OnceLock<IdTimes>>,
 }
 
 /// What is sent at once.

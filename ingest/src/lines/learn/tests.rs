@@ -210,6 +210,16 @@ fn a_source_whose_lines_have_request_ids_gets_no_guessed_one() {
 }
 
 #[test]
+fn a_long_stack_trace_does_not_hide_that_plain_lines_continue_a_record() {
+    let frames = "#12 /app/index.php(12): pay()\n".repeat(90);
+    let trace = format!("CONTEXT: no row\n[stacktrace]\n#0 /app/a.php(1): a()\n{frames}");
+    assert_eq!(logs(&format!("[2026-12-01 10:00:00] local.ERROR: no\n{trace}")).len(), 1);
+
+    let trace = "a.BadStateException: errors: \nERROR in a.B - no\n\tat a.b(C.java:1)\n";
+    assert_eq!(logs(&format!("2026-12-01 10:00:00 ERROR no\n{trace}").repeat(2)).len(), 2);
+}
+
+#[test]
 fn a_signal_of_redis_is_a_record() {
     let body = lines("1:M 25 Apr 2024 05:32:#.019 * Server initialized")
         + "1:signal-handler (1714024483) Received SIGTERM scheduling shutdown...";
