@@ -34,7 +34,7 @@ pub(crate) fn grafana_questions(kinds: &[&str]) -> impl Iterator<Item = &'static
 
 /// Returns the example lines of the built-in formats with columns, such as access logs.
 pub(crate) fn column_lines() -> impl Iterator<Item = &'static str> {
-    after_words(include_str!("../../ingest/src/lines/forms.txt"), &["line"])
+    after_words(include_str!("../../ingest/src/lines/format/forms.txt"), &["line"])
 }
 
 /// Returns the texts from the tests of redaction, without the marks around the secrets.

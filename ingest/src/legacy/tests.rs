@@ -7,7 +7,7 @@ use proptest::sample::select;
 use serde_json::json;
 
 use crate::decode::Decoder;
-use crate::lines::joining_tests::{
+use crate::lines::tests::joining::{
     FAILED, FRAME, MONOLOG, PAID, TABLE, THROWN, events, rails, sent,
 };
 use crate::lines::tests::ways::{WAYS, Way};

@@ -5,7 +5,7 @@ use needle_storage::BodyFormat;
 use crate::test_store::Town;
 use crate::wire::Body;
 
-const FORMS: &str = include_str!("../../../ingest/src/lines/forms.txt");
+const FORMS: &str = include_str!("../../../ingest/src/lines/format/forms.txt");
 const ID: &str = "0d5b7a3e-91c4-4f6a-8b2d-5e7f1a9c3b60";
 
 #[test]

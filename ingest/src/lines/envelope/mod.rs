@@ -5,45 +5,50 @@
 //! example beside it is a test. Some kinds look like the start of a sentence or the row of a table,
 //! so each envelope says how sure it is ([`Sign`]), and the other lines of the body decide.
 
-pub(super) mod syslog;
+pub(crate) mod carrier;
+pub(crate) mod opening;
+pub(crate) mod parts;
+pub(crate) mod pod_names;
+pub(crate) mod sender;
+pub(crate) mod syslog;
 
 use std::borrow::Cow;
 
 use self::syslog::tag_of;
-use super::entry::Level;
-use super::evidence::Evidence;
-use super::fields::Field;
+use crate::lines::fields::Field;
+use crate::lines::fields::entry::Level;
+use crate::lines::fields::evidence::Evidence;
 use crate::severity::severity_of_word;
 use crate::timestamps::TimestampParser;
 
 /// What stands before a line.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Envelope<'t> {
+pub(crate) struct Envelope<'t> {
     /// Its kind, in [`ENVELOPES`].
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
     /// What tells the lines of one process from those of others.
-    pub(super) source: &'t str,
-    pub(super) stream: &'t str,
-    pub(super) sign: Sign,
-    pub(super) host: &'t str,
+    pub(crate) source: &'t str,
+    pub(crate) stream: &'t str,
+    pub(crate) sign: Sign,
+    pub(crate) host: &'t str,
     /// The line from its time on.
-    pub(super) time: Option<&'t str>,
-    pub(super) clock: Clock,
-    pub(super) level: Option<Level<'t>>,
-    pub(super) service: Option<Cow<'t, str>>,
-    pub(super) fields: Vec<Field<'t>>,
+    pub(crate) time: Option<&'t str>,
+    pub(crate) clock: Clock,
+    pub(crate) level: Option<Level<'t>>,
+    pub(crate) service: Option<Cow<'t, str>>,
+    pub(crate) fields: Vec<Field<'t>>,
     /// The line goes on in the next of the same source.
-    pub(super) is_part: bool,
+    pub(crate) is_part: bool,
     /// Every record has an envelope of its own, so that a line without one is no part of the record
     /// before.
-    pub(super) of_records: bool,
+    pub(crate) of_records: bool,
     /// Where the line within begins.
-    pub(super) inner: usize,
+    pub(crate) inner: usize,
 }
 
 /// How sure it is that a line has an envelope.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Sign {
+pub(crate) enum Sign {
     /// Sentences and tables look so, too.
     Possible,
     /// Other lines rarely look so.
@@ -55,7 +60,7 @@ pub(super) enum Sign {
 
 /// How much the time of an envelope says.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Clock {
+pub(crate) enum Clock {
     #[default]
     Exact,
     /// It may lack the zone and the year.
@@ -65,19 +70,19 @@ pub(super) enum Clock {
 }
 
 impl Clock {
-    pub(super) fn evidence(self) -> Evidence {
+    pub(crate) fn evidence(self) -> Evidence {
         if self == Clock::OfDay { Evidence::Guess } else { Evidence::Envelope }
     }
 }
 
 /// The name of the envelope in the files of Kubernetes' container runtimes.
-pub(super) const CRI: &str = "Kubernetes container file (CRI)";
-pub(super) const COMPOSE: &str = "Docker Compose";
+pub(crate) const CRI: &str = "Kubernetes container file (CRI)";
+pub(crate) const COMPOSE: &str = "Docker Compose";
 
 type Open = for<'t> fn(&'t str, &TimestampParser<'_>) -> Option<Envelope<'t>>;
 
 /// By name, with an example.
-pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
+pub(crate) const ENVELOPES: [(&str, Open, &str); 10] = [
     (CRI, cri, "2026-12-18T01:12:03.123456789Z stdout F hello"),
     (
         "syslog (RFC 5424)",
@@ -99,13 +104,13 @@ pub(super) const ENVELOPES: [(&str, Open, &str); 10] = [
 ];
 
 /// Takes one envelope off.
-pub(super) fn open<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+pub(crate) fn open<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     open_if(line, times, |_| true)
 }
 
 /// Takes the first envelope off that is accepted. `Caused by:` behind the time of a container
 /// runtime also looks like the host and the program of syslog.
-pub(super) fn open_if<'t>(
+pub(crate) fn open_if<'t>(
     line: &'t str,
     times: &TimestampParser<'_>,
     accepts: impl Fn(&Envelope<'t>) -> bool,
@@ -117,13 +122,13 @@ pub(super) fn open_if<'t>(
 }
 
 /// The next word of `text`, and where what follows it begins.
-pub(super) fn word(text: &str) -> Option<(&str, usize)> {
+pub(crate) fn word(text: &str) -> Option<(&str, usize)> {
     let length = text.find(' ').filter(|length| *length > 0)?;
     Some((&text[..length], length + 1))
 }
 
 /// The same for a first word that is a time by RFC 3339.
-pub(super) fn stamp(line: &str) -> Option<(&str, usize)> {
+pub(crate) fn stamp(line: &str) -> Option<(&str, usize)> {
     let is_part = |byte: u8| byte.is_ascii_digit() || b"TZ:.+-".contains(&byte);
     (line.as_bytes().get(10) == Some(&b'T'))
         .then(|| word(line))?
@@ -153,13 +158,13 @@ fn cri<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
 }
 
 /// Whether a line of a container runtime goes on in the next.
-pub(super) fn is_part_of_runtime(line: &str, times: &TimestampParser<'_>) -> bool {
+pub(crate) fn is_part_of_runtime(line: &str, times: &TimestampParser<'_>) -> bool {
     cri(line, times).is_some_and(|envelope| envelope.is_part)
 }
 
 /// Whether a text begins as the line of a logger does.
 fn is_log_line(text: &str, times: &TimestampParser<'_>) -> bool {
-    let head = || super::head::guess(text, times);
+    let head = || crate::lines::head::guess(text, times);
     text.starts_with("{\"") || head().is_complete()
 }
 
@@ -180,7 +185,7 @@ fn compose<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t
         || !is_column
         || !line[name_end..].starts_with(' ')
         || severity_of_word(name).is_some()
-        || super::groups::is_ids(name)
+        || crate::lines::head::groups::is_ids(name)
         || !name.contains(|c: char| c.is_alphabetic())
     {
         return None;

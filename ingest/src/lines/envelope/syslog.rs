@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use needle_storage::model::Value;
 
 use super::{Clock, Envelope, Sign, stamp, word};
-use crate::lines::entry::Level;
+use crate::lines::fields::entry::Level;
 use crate::lines::fields::{Field, FieldValue};
 use crate::severity::{Scale, severity_of_word};
 use crate::timestamps::TimestampParser;
@@ -29,14 +29,14 @@ fn level_of(priority: i64) -> Option<Level<'static>> {
 }
 
 /// Only the priority of a syslog message, before a text that may begin with a time of its own.
-pub(in crate::lines) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
+pub(crate) fn bare_priority(line: &str) -> Option<Envelope<'_>> {
     let (number, inner) = priority(line)?;
     let level = level_of(number);
     Some(Envelope { level, inner, ..Envelope::default() })
 }
 
 /// Takes the program from a message that has no time: `<14>shop[901]: text`.
-pub(in crate::lines) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
+pub(crate) fn add_program<'t>(header: &mut Envelope<'t>, message: &'t str) {
     let Some((tag, process, end)) = tag_of(&message[header.inner..]) else {
         return add_cisco(header, message);
     };
@@ -72,7 +72,7 @@ fn add_cisco<'t>(header: &mut Envelope<'t>, message: &'t str) {
     header.inner = message.len() - rest.trim_start_matches(['*', '.']).len();
 }
 
-pub(super) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+pub(crate) fn rfc_5424<'t>(line: &'t str, _: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let mut at = priority.map_or(0, |(_, end)| end);
     let has_version = line[at..].starts_with("1 ");
@@ -196,7 +196,7 @@ fn parameter(text: &str) -> (Cow<'_, str>, &str) {
     (value + rest, "")
 }
 
-pub(super) fn rfc_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
+pub(crate) fn rfc_3164<'t>(line: &'t str, times: &TimestampParser<'_>) -> Option<Envelope<'t>> {
     let priority = priority(line);
     let start = priority.map_or(0, |(_, end)| end);
     let after = &line[start..];
@@ -290,7 +290,7 @@ fn syslog_sign(
 }
 
 /// `shop[901]: `: the program, its process, and where the text begins.
-pub(super) fn tag_of(text: &str) -> Option<(&str, Option<&str>, usize)> {
+pub(crate) fn tag_of(text: &str) -> Option<(&str, Option<&str>, usize)> {
     let end = text.find(|c: char| c.is_whitespace() || matches!(c, '[' | ':' | '('))?;
     let tag = &text[..end];
     // `CEF:0|` and `LEEF:2.0|` begin the events of security products.

@@ -1,11 +1,11 @@
 //! Extends the heads of a group by one column at a time, while nine in ten of its lines have it.
 
-use super::super::entry::Level;
-use super::super::layouts::enclosed_length;
-use super::super::request_text::{is_method, status_code};
 use super::tokens::{CutLine, cut, shape_of};
 use super::{count_distinct, ids, is_share};
 use crate::line_formats::Part;
+use crate::lines::fields::entry::Level;
+use crate::lines::fields::request_text::{is_method, status_code};
+use crate::lines::head::layouts::enclosed_length;
 use crate::timestamps::TimestampParser;
 
 /// A head grows at most so often.

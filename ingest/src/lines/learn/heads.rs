@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::Severity;
 
-use super::super::join::{self, Tail};
-use super::super::text::{Parsed, TextReader};
-use super::super::{groups, head};
 use super::tokens::{CutLine, Token, shape_of};
 use super::{growth, is_share, naming, prefixes};
 use crate::decode::Decoder;
 use crate::line_formats::{Layout, LearnedFormat, Part};
+use crate::lines::format::text::{Parsed, TextReader};
+use crate::lines::head::{self, groups};
+use crate::lines::multiline::join::{self, Tail};
 use crate::timestamps::TimestampParser;
 
 /// A sample gives at most so many layouts.

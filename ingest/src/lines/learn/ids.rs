@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::UnixNanos;
 
-use super::super::key_words::ID_WORDS;
-use super::super::request_text::LAST_WORD;
 use super::table::{Column, Table};
 use super::{count_distinct, is_share};
 use crate::ids::{IdFinder, KeyKind};
 use crate::line_formats::{Keys, LearnedFormat};
+use crate::lines::fields::key_words::ID_WORDS;
+use crate::lines::fields::request_text::LAST_WORD;
 
 /// The lines of a request lie within this time.
 const REQUEST_NS_MAX: i64 = 300_000_000_000;

@@ -12,6 +12,7 @@
 mod growth;
 mod heads;
 mod ids;
+pub(crate) mod learning;
 mod naming;
 mod prefixes;
 mod record_roles;

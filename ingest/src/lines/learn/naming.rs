@@ -1,11 +1,11 @@
 //! Makes the layout of a group of lines, and names its columns by their values.
 
-use super::super::entry::Level;
-use super::super::groups;
-use super::super::layouts::closing_bracket;
 use super::tokens::{CutLine, Token};
 use super::{count_distinct, ids, is_share};
 use crate::line_formats::{Layout, Part};
+use crate::lines::fields::entry::Level;
+use crate::lines::head::groups;
+use crate::lines::head::layouts::closing_bracket;
 use crate::severity::severity_of_letter;
 use crate::timestamps::TimestampParser;
 

@@ -1,12 +1,13 @@
 //! Finds what a tool has put before each line of another program.
 
-use super::super::entry::{self, Level};
-use super::super::text::{Parsed, TextReader};
-use super::super::{head, join};
 use super::tokens::CutLine;
 use super::{count_distinct, ids, is_share, naming};
 use crate::decode::Decoder;
 use crate::line_formats::{Layout, Part};
+use crate::lines::fields::entry::{self, Level};
+use crate::lines::format::text::{Parsed, TextReader};
+use crate::lines::head;
+use crate::lines::multiline::join;
 use crate::timestamps::TimestampParser;
 
 /// A few messages of a logger may quote other lines. So many show a tool that gives lines a level.

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 
 use needle_storage::model::UnixNanos;
 
-use super::super::entry::{Level, is_service_name};
-use super::super::evidence::Evidence;
-use super::super::key_choice::{SourceKeys, can_be_loggers, candidates};
-use super::super::key_words::{ERROR_WORDS, LEVEL_WORDS, MESSAGE_WORDS, SERVICE_WORDS, TIME_WORDS};
-use super::super::keys::{Role, role_of};
 use super::table::{Column, Table, fields_of};
 use super::{count_distinct, is_share, naming};
 use crate::line_formats::{Keys, LearnedFormat};
+use crate::lines::fields::entry::{Level, is_service_name};
+use crate::lines::fields::evidence::Evidence;
+use crate::lines::fields::key_choice::{SourceKeys, can_be_loggers, candidates};
+use crate::lines::fields::key_words::{
+    ERROR_WORDS, LEVEL_WORDS, MESSAGE_WORDS, SERVICE_WORDS, TIME_WORDS,
+};
+use crate::lines::fields::keys::{Role, role_of};
 use crate::timestamps::TimestampParser;
 
 /// A column without a telling name needs so many values to get a role.

@@ -3,14 +3,14 @@
 use needle_storage::model::conventions::{DURATIONS, EXCEPTION_MESSAGE, PATH, STACK_TRACE, STATUS};
 use needle_storage::predicate::number;
 
-use super::super::key_words::{
-    DURATION_WORDS, ERROR_WORDS, METHOD_WORDS, STATUS_WORDS, TARGET_WORDS,
-};
-use super::super::request_text::{LAST_NUMBER, LAST_WORD, is_method, is_url};
-use super::super::roles::{milliseconds_of, status_of};
 use super::is_share;
 use super::table::{Column, Table};
 use crate::line_formats::{Keys, LearnedFormat};
+use crate::lines::fields::key_words::{
+    DURATION_WORDS, ERROR_WORDS, METHOD_WORDS, STATUS_WORDS, TARGET_WORDS,
+};
+use crate::lines::fields::request_text::{LAST_NUMBER, LAST_WORD, is_method, is_url};
+use crate::lines::fields::roles::{milliseconds_of, status_of};
 
 /// So many requests must end with a bare number before it counts as their duration.
 const LAST_NUMBERS_MIN: usize = 3;

@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use needle_storage::model::UnixNanos;
 
-use super::super::entry::{Entry, Weight};
-use super::super::fields::Field;
-use super::super::key_words::KeyWords;
-use super::super::message;
-use super::super::request_text::{LAST_NUMBER, LAST_WORD, RequestText};
-use super::super::source_reading::{SourceReading, sampled};
-use super::super::text::{Parsed, TextReader};
 use super::is_share;
 use crate::decode::{DecodeBudget, Decoder};
 use crate::ids::FoundIds;
 use crate::line_formats::{CompiledFormat, LineFormat, SampleContent, SampleLine};
+use crate::lines::fields::Field;
+use crate::lines::fields::entry::{Entry, Weight};
+use crate::lines::fields::key_words::KeyWords;
+use crate::lines::fields::request_text::{LAST_NUMBER, LAST_WORD, RequestText};
+use crate::lines::format::message;
+use crate::lines::format::source_reading::{SourceReading, sampled};
+use crate::lines::format::text::{Parsed, TextReader};
 use crate::timestamps::TimestampParser;
 
 type Pairs = Vec<(String, String)>;

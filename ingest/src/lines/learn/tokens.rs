@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use super::super::groups;
-use super::super::head::{self, Head};
-use super::super::layouts::{closing_bracket, enclosed_length};
 use crate::line_formats::Part;
+use crate::lines::head::layouts::{closing_bracket, enclosed_length};
+use crate::lines::head::{self, Head, groups};
 use crate::timestamps::TimestampParser;
 
 /// A time that the general rules do not find stands behind at most so many words.
