@@ -4,7 +4,7 @@ use needle_storage::model::UnixNanos;
 
 use super::input_reader::{Around, Decision, InputReader};
 use super::records::Record;
-use crate::decode::DecodeError;
+use crate::decode::{DecodeBudget, DecodeError};
 use crate::ids::{FoundIds, KeyKind};
 use crate::lines::envelope::carrier::Carrier;
 use crate::lines::envelope::opening::BARE_SOURCE;
@@ -15,7 +15,7 @@ use crate::lines::fields::evidence::Evidence;
 use crate::lines::fields::kind::Kind;
 use crate::lines::fields::request_text::RequestText;
 use crate::lines::fields::unordered::SOURCE_HASHER;
-use crate::lines::format::text::Parsed;
+use crate::lines::format::text::{Parsed, TextReader};
 use crate::lines::head::{self, Head};
 use crate::lines::multiline::gaps::{MESSAGE_GAP_MAX_NS, TRACE_GAP_MAX_NS, is_at_once, is_within};
 use crate::lines::multiline::join::{self, Stage, Tagged, Tail};
@@ -70,7 +70,9 @@ impl<'t> InputReader<'_, '_, 't> {
                 Some(tagged) => earlier.has_id(tagged.id) && tagged.continues(end.tail),
                 None => {
                     let may_begin_trace = end.takes_plain && !end.tail.is_trace();
-                    join::continues(end.tail, text) || may_begin_trace && join::names_error(text)
+                    join::continues(end.tail, text)
+                        || may_begin_trace && join::names_error(text)
+                        || self.is_plain_part(around, text, earlier)
                 }
             };
             is_part
@@ -87,6 +89,32 @@ impl<'t> InputReader<'_, '_, 't> {
         }
         self.request.continued.push((place, earlier.clone()));
         Some(earlier)
+    }
+
+    /// Whether a line without any mark was written at once with a message of an earlier request.
+    fn is_plain_part(&self, around: &Around<'_>, text: &str, earlier: &EarlierPart) -> bool {
+        /// Each part has a copy of the text before it.
+        const EARLIER_BYTES_MAX: usize = 16 << 10;
+        let (decoder, format) = (self.request.decoder, &around.reading.format);
+        let stamps = [earlier.end.stamp.map(UnixNanos), around.entry.time];
+        let may_follow = earlier.end.takes_plain
+            && format.has_heads()
+            && !around.opened.of_records
+            && earlier.text.len() < EARLIER_BYTES_MAX
+            && matches!(stamps, [last @ Some(_), next @ Some(_)] if is_at_once(last, next));
+        if !may_follow || format.describes_lines() {
+            return false;
+        }
+
+        let budget = &mut DecodeBudget::new(&decoder.settings, text.len());
+        let (times, source) = (self.times, &*around.reading);
+        let parsed = TextReader { times, budget, source, last_access: &mut 0 }.parse(text);
+        let Ok(Parsed::Message(head)) = parsed else { return false };
+        let mut found = FoundIds::default();
+        decoder.ids.text(text, &mut found);
+        head.time.is_none()
+            && !join::is_own(text, Some(&head), earlier.first_line())
+            && found.named().all(|id| earlier.has_id(&id))
     }
 
     /// Whether its envelope lets a line join a record that has this tail and this last stamp.

@@ -99,6 +99,15 @@ fn the_frames_of_rails_join_although_each_has_a_head() {
 }
 
 #[test]
+fn a_message_of_several_lines_goes_on_in_the_next_batch() {
+    let lines = sent([(1, PAID), (2, FAILED), (3, "[SQL: select 1]"), (4, "no row"), (900, "bye")]);
+    for size in [1, lines.len()] {
+        let batches = lines.chunks(size).map(|batch| Way::named("pod file").request(batch));
+        assert_eq!(lengths(batches), [1, 3, 1], "{size}");
+    }
+}
+
+#[test]
 fn events_are_joined_only_within_a_stack_trace() {
     for lines in [
         [FAILED, "cache warmed"],
