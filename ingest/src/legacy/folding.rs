@@ -16,6 +16,8 @@ use crate::lines::continues_any_record;
 
 /// A record takes the ids of folded ones until it has so many.
 const IDS_MAX: usize = 16;
+/// No reader has joined lines of interleaved services that are further apart.
+const GAP_MAX_NS: u64 = 5_000_000_000;
 
 /// Folds logs until at most so many are left. The rows for which `begins_record` holds come last.
 pub(crate) fn fold(
@@ -28,20 +30,23 @@ pub(crate) fn fold(
         return;
     }
     let view = RecordsView::new(Signal::Logs, &decoded.records);
+    let gap = |row: usize, before: usize| view.time(row).0.abs_diff(view.time(before).0);
+    // The row that each would be folded into. The lines of other services may stand between them.
     let mut last_rows = HashMap::new();
-    let earlier =
-        Vec::from_iter((0..view.len()).map(|row| last_rows.insert(view.service(row), row)));
+    let earlier = Vec::from_iter((0..view.len()).map(|row| {
+        let of_service = last_rows.insert(view.service(row), row);
+        of_service.filter(|before| gap(row, *before) <= GAP_MAX_NS).unwrap_or(row.saturating_sub(1))
+    }));
     let cost = |row: usize| {
         let marks = [
-            earlier[row].is_none(),
+            view.service(row) != view.service(earlier[row]),
             begins_record(row),
             view.severity(row).0 > 0,
             view.request_ids(row).next().is_some(),
             !continues_any_record(view.body(row).unwrap_or_default()),
         ];
-        let gap = earlier[row].map(|before| view.time(row).0.abs_diff(view.time(before).0));
         // Reversed bits spread the folds evenly over records of equal cost.
-        (marks, gap, Reverse(row.reverse_bits()))
+        (marks, gap(row, earlier[row]), Reverse(row.reverse_bits()))
     };
     let mut order = Vec::from_iter(1..view.len());
     order.sort_by_cached_key(|row| cost(*row));
@@ -53,7 +58,7 @@ pub(crate) fn fold(
     let mut owners: Vec<usize> = Vec::new();
     let mut reader = view.reader();
     for (row, is_folded) in is_folded.into_iter().enumerate() {
-        let owner = if is_folded { owners[earlier[row].unwrap_or(row - 1)] } else { kept.len() };
+        let owner = if is_folded { owners[earlier[row]] } else { kept.len() };
         owners.push(owner);
         match (kept.get_mut(owner), reader.record(row)) {
             (Some(Record::Log(before)), Record::Log(log)) => add(before, log),

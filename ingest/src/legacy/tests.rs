@@ -10,7 +10,7 @@ use crate::decode::Decoder;
 use crate::lines::tests::joining::{
     FAILED, FRAME, MONOLOG, PAID, TABLE, THROWN, events, rails, sent,
 };
-use crate::lines::tests::ways::{WAYS, Way};
+use crate::lines::tests::ways::WAYS;
 use crate::lines::tests::{ARRIVAL, DECODER, request};
 use crate::settings::IngestSettings;
 

@@ -39,7 +39,10 @@ const WAITS: [&str; 9] =
 /// Most messages have none of the signs of a request.
 static SIGNS: LazyLock<Regex> = LazyLock::new(|| {
     let methods = METHODS.join("|");
-    let pattern = format!(r"(?-u)\b(?:[1-5]\d\d|{methods})\b|uration|atency|equest|esponse");
+    let before = ["status", "respon", "http"].iter().chain(&RESPONSE_VERBS).copied();
+    let before = Vec::from_iter(before).join("|");
+    let status = format!(r"(?i:{before})[[:ascii:]]*[1-5]\d\d\b|\b[1-5]\d\d[ -/:-@\[\]|\t]+[A-Z]");
+    let pattern = format!(r"(?-u)\b(?:{methods})\b|{status}|uration|atency|equest|esponse");
     Regex::new(&pattern).expect("the pattern is constant")
 });
 

@@ -192,8 +192,8 @@ impl RoleValues {
             self.is_failed_outcome = found.is_outcome && status.is_server_error();
         }
         let is_duration = |(key, kind, text): (&str, ValueKind, &str)| {
-            let lacks_unit = kind != ValueKind::String && KeyWords::of(key).own().len() == 1;
-            duration_keys().any(|known| known == key) && !text.is_empty() && !lacks_unit
+            let lacks_unit = || kind != ValueKind::String && KeyWords::of(key).own().len() == 1;
+            duration_keys().any(|known| known == key) && !text.is_empty() && !lacks_unit()
         };
         if let Some(duration) = found.duration_ms.filter(|_| !staged.staged().any(is_duration)) {
             self.add_duration(duration);

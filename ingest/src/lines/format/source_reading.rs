@@ -1,6 +1,6 @@
 //! Finds the format of each source in a request, and notes what the learner needs of its lines.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -44,6 +44,8 @@ struct Learning {
     known: Option<SharedSource>,
     lookup: Lookup,
     seen: RefCell<Seen>,
+    /// The hash of the keys of the last line.
+    last_keys: Cell<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -81,11 +83,19 @@ impl SourceReading {
     pub(crate) fn wants_keys(&self, fields: [&[Field<'_>]; 2]) -> bool {
         let Some(known) = &self.learning.lookup.keys else { return false };
         let keys = || fields.into_iter().flatten().map(|field| &*field.key);
-        let sequence = keys().fold(0_u64, |hash, key| {
-            let ends = [key.bytes().next(), key.bytes().next_back()].map(|it| it.unwrap_or(0));
-            let own = key.len() << 16 | usize::from(u16::from_le_bytes(ends));
-            hash.wrapping_mul(0x100_0000_01b3) ^ own as u64
-        });
+        let mut sequence = 0_u64;
+        for fields in fields {
+            for field in fields {
+                let key = field.key.as_bytes();
+                let ends = if let [first, .., last] = key { [*first, *last] } else { [0; 2] };
+                let own = key.len() << 16 | usize::from(u16::from_le_bytes(ends));
+                sequence = sequence.wrapping_mul(0x100_0000_01b3) ^ own as u64;
+            }
+        }
+        // Most lines have the keys of the line before.
+        if self.learning.last_keys.replace(sequence) == sequence {
+            return false;
+        }
         let is_new =
             |key: &str| !known.contains(&key_hash(key)) && KeyWords::of(key).may_have_role();
         let is_first =
@@ -224,7 +234,7 @@ impl<'d> RequestSources<'d> {
             SharedSource::new(&name, &self.seeds)
         };
         let lookup = known.lock().lookup();
-        Learning { name, known: Some(known), lookup, seen: RefCell::default() }
+        Learning { name, known: Some(known), lookup, ..Learning::default() }
     }
 
     /// What the request has shown of its sources, by their names.

@@ -1,8 +1,8 @@
 //! Reads the request that an access line describes.
 //!
 //! An *access line* is a log record with the method, the target and the status of one HTTP request.
-//! It is recognised by its attributes: those that the forms in `ingest/src/lines/format/forms.txt` give
-//! it, or the keys that Envoy, Traefik, nginx, Caddy and pino write in JSON.
+//! It is recognised by its attributes: those that the forms in `ingest/src/lines/format/forms.txt`
+//! give it, or the keys that Envoy, Traefik, nginx, Caddy and pino write in JSON.
 
 use std::sync::Arc;
 
