@@ -58,6 +58,8 @@ fn a_saved_format_makes_a_key_an_id_also_for_stored_records() {
     let messages = ["paid", "packed", "sent", "delivered"];
     assert!(messages.iter().all(|it| journey.matches(it).count() >= 1), "{journey}");
     assert_eq!(server.journey("order-4711").get("mentions").filter(|it| !it.is_null()), None);
+    stdout_of(&server.cli(&["delete", "order-4711", "--yes"]));
+    assert_eq!(server.search("*"), [] as [Value; 0]);
 
     assert_eq!(save(&server, FORMAT).1["saved"], "");
 }
@@ -135,6 +137,20 @@ fn the_files_of_a_bundle_show_each_other_the_zone_and_the_order_of_dates() {
             assert!(stdout_of(&found).contains(time), "{word} in {input:?}: {found:?}");
         }
     }
+}
+
+#[test]
+fn an_access_line_has_a_route_and_a_late_line_is_a_mention() {
+    let server = Server::start();
+    let id = "7f3a9c1e5d0a4e559a540f1f0a3b9c11";
+    post(&server, &format!("2026-07-01T06:05:00Z INFO GET /items/7 200 5ms request_id={id}"));
+    post(&server, "2026-07-01T06:05:01Z INFO GET /items/8?full=1 200 9ms");
+    post(&server, &format!("2026-07-01T09:00:00Z INFO refunded the order of {id}"));
+
+    let query = "route:/items/* | count() by route";
+    let table = stdout_of(&server.cli(&["grep", "--since", "2026-01-01", "-o", "csv", query]));
+    assert_eq!(table.lines().nth(1), Some("/items/{id},2"), "{table}");
+    assert!(server.journey(id).to_string().contains("refunded"));
 }
 
 #[test]

@@ -134,7 +134,7 @@ pub fn is_field_name(word: &str) -> bool {
 pub fn has_other_meaning(name: &str) -> bool {
     own_attribute(name).is_some()
         || json_log_field(name).is_some()
-        || ["level", "timestamp"].iter().any(|field| field.eq_ignore_ascii_case(name))
+        || ["level", "timestamp", "route"].iter().any(|field| field.eq_ignore_ascii_case(name))
 }
 
 /// Resolves a field name.
@@ -211,7 +211,9 @@ fn attribute_places(name: &str, lower: &str) -> Vec<Field> {
     };
     if let Some((_, convention)) = OF_RECORD.iter().find(|(own, _)| *own == lower) {
         // `status` also holds words.
-        return vec![anywhere(&Vec::from_iter(convention.keys().filter(|key| *key != "status")))];
+        let stated = anywhere(&Vec::from_iter(convention.keys().filter(|key| *key != "status")));
+        let derived = (lower == "route").then_some(Field::Derived(Derived::Route));
+        return [stated].into_iter().chain(derived).collect();
     }
     match OF_PROCESS.iter().find(|(own, _)| *own == lower) {
         Some((_, convention)) => {

@@ -3,8 +3,9 @@
 use anyhow::Context;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use needle_storage::model;
 use needle_storage::model::conventions::without_query;
-use needle_storage::model::{self, labels::Derived};
+use needle_storage::model::labels::{Derived, LabelSource};
 use needle_storage::predicate::{Facet, Field, IdKind, stated_duration};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -165,6 +166,12 @@ fn value_at(record: &Map<String, Value>, place: &Field) -> Option<Value> {
         }
         Field::Path(field) => Some(without_query(value_at(record, field)?.as_str()?).into()),
         Field::OfPlainLog(_) | Field::Within(..) | Field::LineForm => None,
+        Field::Derived(Derived::Route) => {
+            let attributes = model::Value::from_json(&record.get("attributes")?.to_string());
+            let Ok(model::Value::Map(attributes)) = attributes else { return None };
+            let route = LabelSource::of_log(&attributes).get(Derived::Route);
+            route.filter(|_| record["kind"] == "log").map(Value::from)
+        }
         Field::Derived(Derived::StatementPattern) => None,
     }
 }

@@ -71,7 +71,7 @@ fn of_field(field: &Field, test: &FieldTest) -> Option<Condition> {
     };
     match field {
         Field::Time | Field::Service | Field::Severity | Field::SeverityText => None,
-        Field::Signal | Field::LineForm => None,
+        Field::Signal | Field::LineForm | Field::Derived(Derived::Route) => None,
         Field::Body | Field::Message | Field::Name | Field::Derived(Derived::Label) => in_message(),
         Field::AppLine | Field::EventMessage => {
             Some(Condition::Text { search: TextSearch::of_field(test)?, scope: TextScope::Line })

@@ -37,6 +37,8 @@ pub enum Derived {
     Target,
     /// [`LabelSource::statement_pattern`].
     StatementPattern,
+    /// The route in the label of an access line that states none.
+    Route,
 }
 
 /// The meaning of an attribute that is read. Those from `Statement` on do not decide the target.
@@ -215,6 +217,8 @@ impl<'a> LabelSource<'a> {
             Derived::Label => self.label().map(Cow::into_owned),
             Derived::Target => self.target().map(|target| target.to_string()),
             Derived::StatementPattern => self.statement_pattern(),
+            Derived::Route if self.span.is_some() || self.text(Slot::Route).is_some() => None,
+            Derived::Route => Some(self.label_of_line()?.split_once(' ')?.1.to_owned()),
         }
     }
 

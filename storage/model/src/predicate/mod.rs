@@ -244,6 +244,9 @@ impl Predicate {
             || fields.more || duration_keys().any(|key| fields.attributes.contains_key(key));
         match self {
             Predicate::Signal(Signal::Logs) if are_spans() => Predicate::NOTHING,
+            Predicate::Field { field: Field::Derived(Derived::Route), .. } if are_spans() => {
+                Predicate::NOTHING
+            }
             Predicate::Field { field: Field::Duration, test: FieldTest::Exists } if are_spans() => {
                 Predicate::Signal(Signal::Spans)
             }

@@ -313,6 +313,10 @@ impl RequiredColumns {
                 let keys: Vec<String> = keys_for_durations().map(str::to_owned).collect();
                 self.add_for_logs(|columns| columns.add_attributes(&keys));
             }
+            Field::Derived(Derived::Route) => {
+                let keys = Vec::from_iter(label_keys().map(str::to_owned));
+                self.add_for_logs(|columns| columns.add_attributes(&keys));
+            }
             Field::Derived(derived) => {
                 self.add(&[column::NAME, column::KIND]);
                 let keys: Vec<String> = match derived {
