@@ -8,10 +8,11 @@ use std::sync::LazyLock;
 
 use needle_storage::RawRequest;
 use needle_storage::model::{RecordsView, Signal, UnixNanos};
+use needle_storage::predicate::for_each_text;
 
 use crate::decode::{DecodeResult, Decoder};
 use crate::line_formats::{LearnedFormat, LineFormat, SETTLING_LINES, SourceCounts, SourceName};
-use crate::lines::{FileTime, Learner, zones};
+use crate::lines::{FileTime, Learner, REQUEST_NS_MAX, is_random, zones};
 use crate::notes;
 use crate::settings::IngestSettings;
 use crate::timestamps::TimestampParser;
@@ -25,6 +26,8 @@ const GUESSED_ZONE: &str =
     "timezone: in a zone further west, its lines would be later than the file";
 /// A shorter id may be a counter, which any other file has too.
 const ID_BYTES_MIN: usize = 8;
+/// A word needs so many bytes to count as an id.
+const WORD_BYTES_MIN: usize = 16;
 
 static DECODER: LazyLock<Decoder> = LazyLock::new(|| Decoder::new(IngestSettings::default()));
 static SAMPLER: LazyLock<Decoder> =
@@ -95,10 +98,10 @@ impl LearnedFile {
         SAMPLER.read(part).is_ok_and(|result| counts_of(&result).without_zone > 0)
     }
 
-    /// Whether its times name no zone, and nothing has proved one.
+    /// Whether its times name no zone, and at most an offset is known.
     pub fn wants_zone(&self) -> bool {
         let is_open = |learned: &LearnedFormat| {
-            learned.format.timezone.is_none() || learned.guesses.iter().any(|it| it == GUESSED_ZONE)
+            learned.format.timezone.as_ref().is_none_or(|zone| !zone.contains('/'))
         };
         self.lacks_zone && self.formats.iter().all(is_open)
     }
@@ -120,20 +123,29 @@ impl LearnedFile {
         }
     }
 
+    /// Each random word that recurs only briefly counts as an id, whatever key it has.
     fn id_times(&self, parts: &[RawRequest], is_wanted: fn(SourceCounts) -> bool) -> IdTimes {
-        let mut times = IdTimes::new();
+        let mut spans: HashMap<String, [UnixNanos; 2]> = HashMap::new();
         let results = parts.iter().filter_map(|part| self.read(part));
         for result in results.filter(|result| has_times(result) && is_wanted(counts_of(result))) {
             let view = RecordsView::new(Signal::Logs, &result.decoded.records);
             for row in 0..view.len() {
-                let request_id = view.request_ids(row).next().map(str::to_owned);
-                let ids = request_id.into_iter().chain(view.trace_id(row).map(|id| id.to_string()));
-                for id in ids.filter(|id| id.len() >= ID_BYTES_MIN) {
-                    times.entry(id).or_insert(view.time(row));
-                }
+                let time = view.time(row);
+                let mut note = |id: &str| {
+                    let [first, last] = spans.entry(id.to_owned()).or_insert([time; 2]);
+                    (*first, *last) = (time.min(*first), time.max(*last));
+                };
+                view.request_ids(row).filter(|id| id.len() >= ID_BYTES_MIN).for_each(&mut note);
+                for_each_text(&view, row, |text| {
+                    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+                    words
+                        .filter(|it| it.len() >= WORD_BYTES_MIN && is_random(it))
+                        .for_each(&mut note);
+                });
             }
         }
-        times
+        spans.retain(|_, [first, last]| last.since(*first) <= REQUEST_NS_MAX);
+        spans.into_iter().map(|(id, [first, _])| (id, first)).collect()
     }
 
     /// Whether its dates allow two orders of day and month.

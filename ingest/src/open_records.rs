@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use arrow::array::RecordBatch;
-use needle_storage::model::{RecordsView, STACK_TRACE_KEY, Signal, TraceId, UnixNanos};
+use needle_storage::model::{Record, RecordsView, STACK_TRACE_KEY, Signal, TraceId, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 /// A shipper sends the next lines within this time. Filebeat waits for up to 10 seconds
@@ -80,6 +80,8 @@ pub(crate) struct OpenRow {
     pub(crate) end: StoredEnd,
     /// The record that it continues.
     pub(crate) earlier: Option<Box<EarlierPart>>,
+    /// Whether it was read from the whole line that the earlier record has the start of.
+    pub(crate) is_whole: bool,
 }
 
 /// What a continuation takes from the record before it.
@@ -95,6 +97,9 @@ pub(crate) struct EarlierPart {
     /// The level of its first part; empty without one.
     #[serde(default)]
     pub(crate) level: String,
+    /// Its only line, if the rest of that has not come.
+    #[serde(default)]
+    pub(crate) cut_line: Option<String>,
     pub(crate) end: StoredEnd,
     arrival: u64,
 }
@@ -103,7 +108,7 @@ impl EarlierPart {
     fn of(view: &RecordsView<'_>, open: &OpenRow, arrival: UnixNanos) -> EarlierPart {
         let row = open.row;
         let message = view.message(row).unwrap_or_default();
-        let text = match &open.earlier {
+        let text = match open.earlier.as_ref().filter(|_| !open.is_whole) {
             None => message,
             // Redaction has seen the lines of a stack trace together.
             Some(earlier) => match view.attributes(row).find(|(key, _)| *key == STACK_TRACE_KEY) {
@@ -111,7 +116,14 @@ impl EarlierPart {
                 None => earlier.followed_by(&message).into(),
             },
         };
-        let level = open.earlier.as_ref().map_or(view.severity(row).level(), |it| &it.level);
+        let of_earlier = open.earlier.as_ref().map(|it| &*it.level).filter(|it| !it.is_empty());
+        let level = of_earlier.unwrap_or(view.severity(row).level());
+        let line = || match view.record(row) {
+            Record::Log(log) => log.line().map(String::from),
+            Record::Span(_) => None,
+        };
+        let is_start = open.end.is_cut && (open.earlier.is_none() || open.is_whole);
+        let is_one = |line: &String| line.len() <= TEXT_BYTES_MAX && !line.contains('\n');
         EarlierPart {
             time: view.time(row).0,
             service: view.service(row).to_owned(),
@@ -120,6 +132,7 @@ impl EarlierPart {
             request_ids: view.request_ids(row).map(str::to_owned).collect(),
             text: shortened(&text),
             level: level.to_owned(),
+            cut_line: is_start.then(line).flatten().filter(is_one),
             end: open.end,
             arrival: arrival.0,
         }
@@ -143,7 +156,8 @@ impl EarlierPart {
 
     fn bytes(&self) -> usize {
         let ids = self.request_ids.iter().map(String::len).sum::<usize>();
-        size_of::<EarlierPart>() + self.text.len() + self.service.len() + ids
+        let line = self.cut_line.as_ref().map_or(0, String::len);
+        size_of::<EarlierPart>() + self.text.len() + line + self.service.len() + ids
     }
 
     fn is_recent(&self, now: UnixNanos) -> bool {

@@ -166,8 +166,11 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
     send("api", "P", r#"{"level":"error","msg":"no "#);
     send("api", "P", "card for ");
     send("api", "F", &format!(r#"ann","request_id":"{ID}"}}"#));
-    send("job", "P", "2026-03-01 10:00:00,250 WARN queue is ");
-    send("job", "F", "full");
+    send("job", "P", "2026-03-01 10:00:00,250 WARN queue is fu");
+    send("job", "F", "ll request_id=job-4711-7f3a");
+    send("mail", "P", "2026-03-01 10:00:00,250 WA");
+    send("mail", "F", "RN bounced");
+    send("mail", "F", "");
 
     for (query, count) in [
         ("level:error deadlock", 1),
@@ -177,17 +180,20 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         ("level:error deadlock -charge", 0),
         (&format!("level:error id:{ID} \"no card for ann\""), 1),
         ("level:warn full", 1),
+        ("level:warn bounced", 1),
+        ("level:warn", 2),
         ("level:error", 2),
     ] {
         assert_eq!(server.search(query).len(), count, "{query}");
     }
-    for query in ["deadlock", "service:shop"] {
-        assert_eq!(
-            server.get("/api/v1/errors", &[("q", query)]).expect(200)["total"],
-            1,
-            "{query}"
-        );
-    }
+    let groups = ["service:shop", "charge", "deadlock"].map(|query| {
+        let errors = server.get("/api/v1/errors", &[("q", query)]).expect(200);
+        (errors["total"].clone(), errors["groups"][0]["id"].clone())
+    });
+    assert_eq!(groups, [(); 3].map(|()| (json!(1), groups[0].1.clone())));
+
+    stdout_of(&server.cli(&["delete", "job-4711-7f3a", "--yes"]));
+    assert_eq!(server.search("service:job"), [] as [Value; 0]);
     for query in ["deadlock", "level:warn", "service:api level:error"] {
         stdout_of(&server.cli(&["delete", "--query", query, "--yes"]));
     }

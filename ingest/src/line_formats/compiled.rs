@@ -111,6 +111,11 @@ impl CompiledFormat {
         self.pattern.is_some() || self.first_line.is_some()
     }
 
+    /// Whether it says what the heads of its lines look like.
+    pub(crate) fn has_layouts(&self) -> bool {
+        !self.layouts.is_empty() || self.pattern.is_some()
+    }
+
     /// Whether the pattern matches a line.
     pub(crate) fn matches(&self, line: &str) -> bool {
         self.pattern.as_ref().is_some_and(|pattern| pattern.is_match(line))

@@ -202,7 +202,8 @@ impl StoredSource {
             (counts.with_id, "request id", "id_key: "),
         ] {
             let own = Vec::from_iter(hints.extract_if(.., |hint| hint.starts_with(setting)));
-            if count == 0 && counts.records > 0 {
+            let is_stated = settings.get(setting.trim_end_matches([':', ' '])).is_some();
+            if count == 0 && counts.records > 0 && !(is_stated && what == "request id") {
                 let own = own.iter().map(|hint| format!("; {}", &hint[setting.len()..]));
                 lacks.push(format!("no {what}{}", String::from_iter(own)));
             }

@@ -32,6 +32,7 @@ pub(crate) use fields::json::{Object, object};
 pub(crate) use fields::kind::Kind;
 pub(crate) use fields::service_keys::{UNKNOWN_SERVICE, service_labels};
 pub(crate) use fields::{Field, FieldValue, bytes_of};
+pub(crate) use learn::ids::{REQUEST_NS_MAX, is_random};
 pub(crate) use learn::learning::read_learning;
 pub use learn::zones::FileTime;
 pub(crate) use learn::{Learner, zones};

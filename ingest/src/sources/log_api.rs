@@ -87,8 +87,12 @@ async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
             (format?, Parameters::of(&request)?);
         let [service, timezone] = [service, timezone].map(|it| it.filter(|it| !it.is_empty()));
         let reading = Reading { service, timezone, options, ..Reading::of(format) };
-        let result = ingest.receive_http(SOURCE.transport(), request, reading).await?.result;
-        Some(result.usable("line")?).filter(|it| it.accepted > 0).ok_or(IngestError::Nothing)
+        let received = ingest.receive_http(SOURCE.transport(), request, reading).await?;
+        // A runtime puts its envelope around the empty lines of a stack trace too.
+        let has_envelope =
+            received.body.get(10) == Some(&b'T') || received.body.starts_with(b"{\"log\"");
+        let result = received.result.usable("line")?;
+        Some(result).filter(|it| it.accepted > 0 || has_envelope).ok_or(IngestError::Nothing)
     };
     match received.await {
         Ok(result) => {

@@ -54,11 +54,15 @@ impl QueryEngine {
             until = until.min(self.store.prepare_list().await.map_err(QueryError::Storage)?);
         }
         // The texts may be the secret, so only a dry run shows them.
-        let mut found = self.find_deletion(tenant, request, until, false).await?;
+        let mut found = self.find_deletion(tenant, request.clone(), until, false).await?;
+        if found.by_id.is_some() {
+            until = until.min(self.store.prepare_list().await.map_err(QueryError::Storage)?);
+            found = self.find_deletion(tenant, request, until, false).await?;
+        }
         let letters = self.complete_plan(tenant, &mut found, mark).await?;
 
         let mut answer = found.answer.clone();
-        let records = found.records.clone();
+        let targets = [Some(found.records.clone()), found.by_id.clone()];
         let ranges = found.ranges.clone();
         let mut eraser = QuoteEraser::new(self.store.metadata(), tenant.clone(), found);
         // First, because a call that is repeated after a failure no longer finds the records.
@@ -66,17 +70,18 @@ impl QueryEngine {
         let mut erase = move || store.with_reserve(|| eraser.erase());
         let erase = blocking(move || erase().map(|()| erase)).await?;
         self.store.note_deletion(tenant, ranges).await;
-        let deleted = self.store.delete(tenant, records).await.map_err(QueryError::Storage)?;
+        for records in targets.into_iter().flatten() {
+            let deleted = self.store.delete(tenant, records).await.map_err(QueryError::Storage)?;
+            answer.deleted += deleted.records;
+            if is_by_id {
+                answer.completeness = completeness(&deleted.coverage);
+            }
+        }
         self.journey_cache.clear();
         // Rules and scrapes may have quoted the records meanwhile.
         blocking(erase).await?;
         // Last, so that a refused deletion leaves them.
         self.store.delete_dead_letters(letters).await.map_err(QueryError::Storage)?;
-
-        answer.deleted = deleted.records;
-        if is_by_id {
-            answer.completeness = completeness(&deleted.coverage);
-        }
         Ok(answer)
     }
 

@@ -24,7 +24,7 @@ use crate::rollups::reader::Visit;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::warnings::NEWEST_SHARDS;
-use crate::search::whole_records::add_continuations;
+use crate::search::whole_records::{FoundParts, add_continuations};
 use crate::search::{self, warnings};
 use crate::services::requests::Resolved;
 use crate::stitch::{JourneyLimit, RecordVisitor};
@@ -48,6 +48,7 @@ pub(super) struct QueryContext {
     /// What the records of its journeys count as.
     journeys_are: Held,
     late_id_keys: Vec<LateIdKey>,
+    found_parts: FoundParts,
     pub(super) report: Report,
     pub(super) deadline: Option<Instant>,
     /// What `is:request` and `is:failed` select in the steps of the query.
@@ -74,6 +75,7 @@ impl QueryContext {
             journey_limit: JourneyLimit::default(),
             journeys_are: Held::Work,
             late_id_keys: Vec::new(),
+            found_parts: FoundParts::First,
             report,
             deadline: None,
             requests: None,
@@ -83,6 +85,11 @@ impl QueryContext {
     /// The same view for the readers of journeys, without the records from `until` on.
     pub(super) fn before(&self, until: RecordId) -> QueryContext {
         QueryContext { until, ..self.clone() }
+    }
+
+    /// The same query, whose filters also find the later parts of a record.
+    pub(super) fn with_later_parts(&self) -> QueryContext {
+        QueryContext { found_parts: FoundParts::AllLater, ..self.clone() }
     }
 
     /// The same query on an earlier snapshot.
@@ -173,7 +180,7 @@ impl QueryContext {
         predicate: &mut Predicate,
     ) -> Result<(), ReadError> {
         add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())?;
-        add_continuations(predicate);
+        add_continuations(predicate, self.found_parts);
         Ok(())
     }
 

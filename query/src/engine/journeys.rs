@@ -57,7 +57,8 @@ impl QueryEngine {
             if let Some(journey) = journey.as_mut().filter(|_| request.cursor.is_none()) {
                 let bytes_max = context.snapshot.page_bytes_max() / MENTIONS_PAGE_SHARE;
                 let snapshot = context.snapshot.with_smaller_pages(bytes_max);
-                journey.head.mentions = mentions::find(&snapshot, journey, &context.cancelled())?;
+                journey.head.mentions =
+                    mentions::find(&snapshot, journey, &late, &context.cancelled())?;
             }
             Ok(journey)
         })

@@ -21,7 +21,7 @@ use crate::language::Query;
 use crate::limits::{TAIL_BACKFILL_MAX, TAIL_BATCH_BYTES, TAIL_COUNT_MAX_MS};
 use crate::response::{CompletenessState, SearchRequest, TailCursor, TailEvent};
 use crate::search::query_ids::add_words_as_ids;
-use crate::search::whole_records::add_continuations;
+use crate::search::whole_records::{FoundParts, add_continuations};
 use crate::tail::{self, TailDispatcher, TailRequest};
 
 /// A tail whose older records are not found in this time is refused. So it leaves the queue.
@@ -70,7 +70,7 @@ impl QueryEngine {
         let text = query.text().trim().to_owned();
         let mut predicate = query.filter.clone();
         add_words_as_ids(query.translated_text(), &mut predicate);
-        add_continuations(&mut predicate);
+        add_continuations(&mut predicate, FoundParts::First);
         let mut request = TailRequest { query: text, predicate, cursor: from, heartbeat };
         let mut older = Vec::new();
         let memory = Arc::<AnswerMemory>::default();

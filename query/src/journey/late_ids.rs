@@ -86,7 +86,8 @@ pub(crate) fn read(
     Ok(failures)
 }
 
-fn search_for(key: &LateIdKey, ids: &[CanonicalId]) -> Option<Search> {
+/// The search for the logs that have one of some ids under a key, and do not carry it.
+pub(crate) fn search_for(key: &LateIdKey, ids: &[CanonicalId]) -> Option<Search> {
     let field = quoted_text(&format!("attr.{}", key.key));
     let tests = ids.iter().flat_map(spellings).map(|it| format!("{field}:{}", quoted_text(&it)));
     let tests = Some(Vec::from_iter(tests)).filter(|tests| !tests.is_empty())?;

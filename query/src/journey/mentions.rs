@@ -7,17 +7,21 @@
 use std::time::{Duration, Instant};
 
 use needle_api::Mentions;
-use needle_storage::model::CanonicalId;
+use needle_storage::model::{CanonicalId, UnixNanos};
 use needle_storage::predicate::{IdTest, Predicate};
 use needle_storage::{ReadError, Search, Snapshot};
 
 use super::ids_of;
+use super::late_ids::{self, LateIdKey};
 use crate::language::{Query, condition_text, quoted_text};
 use crate::response::Journey;
 use crate::stitch::is_weak;
 
-/// The search covers so long before and after the journey. A job may wait in a queue.
+/// The search covers at least so long before and after the journey. A job may wait in a queue.
 const MARGIN_NS: i64 = 600_000_000_000;
+/// It covers all time or a day, if that has at most so many shards. A zone may be wrong.
+const SHARDS_MAX: usize = 8;
+const DAY_NS: i64 = 86_400_000_000_000;
 /// So many of its ids are searched for. A request has one or two.
 const IDS_MAX: usize = 16;
 /// An answer has so many records. Its query finds all.
@@ -32,6 +36,7 @@ const SEARCHED_ROWS_MIN: u64 = 100_000;
 pub(crate) fn find(
     snapshot: &Snapshot,
     journey: &Journey,
+    late_keys: &[LateIdKey],
     cancelled: &dyn Fn() -> bool,
 ) -> Result<Option<Mentions>, ReadError> {
     let own = ids_of(journey);
@@ -57,9 +62,19 @@ pub(crate) fn find(
     };
 
     let carried = own.iter().map(|id| Predicate::Id(IdTest::of_id(id.clone())));
-    let is_outside = Predicate::Not(Box::new(Predicate::Or(carried.collect())));
-    let start = Some(journey.start.saturating_add_signed(-MARGIN_NS));
-    let end = Some(journey.end.saturating_add_signed(MARGIN_NS));
+    let own_ids = Vec::from_iter(own.iter().cloned());
+    let joined = late_keys.iter().filter_map(|key| late_ids::search_for(key, &own_ids));
+    let inside = carried.chain(joined.map(|search| search.predicate));
+    let is_outside = Predicate::Not(Box::new(Predicate::Or(inside.collect())));
+    let around = |margin_ns: i64| {
+        let start = journey.start.saturating_add_signed(-margin_ns);
+        (Some(start), Some(journey.end.saturating_add_signed(margin_ns)))
+    };
+    let is_small = |(start, end): &(Option<UnixNanos>, _)| {
+        snapshot.around(*start, *end).shard_count() <= SHARDS_MAX
+    };
+    let (start, end) =
+        [(None, None), around(DAY_NS)].into_iter().find(is_small).unwrap_or(around(MARGIN_NS));
     let search = |query: Query| Search {
         predicate: Predicate::And(vec![query.filter, is_outside.clone()]),
         start,

@@ -7,24 +7,34 @@
 use needle_storage::model::{EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, Severity};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate};
 
-/// Adds the continuations to a filter that asks for a word and a level, or for several words.
-pub(crate) fn add_continuations(filter: &mut Predicate) {
+/// Which continuations of a matching record a filter finds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FoundParts {
+    /// The first with which the record matches.
+    First,
+    /// That and all later ones. The last of them has the whole stack trace.
+    AllLater,
+}
+
+/// Adds the continuations to a filter that asks for a word.
+pub(crate) fn add_continuations(filter: &mut Predicate, parts: FoundParts) {
     let conditions = filter.conditions().into_iter().cloned();
     let (of_text, mut others): (Vec<_>, Vec<_>) = conditions.partition(|it| it.has_test(is_spread));
     let words = Vec::from_iter(of_text.iter().flat_map(wanted_words).cloned());
-    if of_text.len() < 2 || words.is_empty() {
+    if words.is_empty() || of_text.len() < 2 && parts == FoundParts::First {
         return;
     }
 
     let own = Predicate::And(of_text);
-    let continuation = Predicate::And(vec![
-        // Indexes find these, and shards without the attribute drop the whole alternative.
-        Predicate::Or(words),
-        Predicate::Field { field: attribute(EARLIER_TEXT_KEY), test: FieldTest::Exists },
-        of_parts(&own, true),
-        Predicate::Not(Box::new(of_parts(&own, false))),
-    ]);
-    others.push(Predicate::Or(vec![own, continuation]));
+    // Shards without this attribute drop the whole alternative.
+    let is_part = Predicate::Field { field: attribute(EARLIER_TEXT_KEY), test: FieldTest::Exists };
+    let mut continuation = vec![is_part, of_parts(&own, true)];
+    if parts == FoundParts::First {
+        // Indexes find the words, of which such a part has one.
+        continuation
+            .extend([Predicate::Or(words), Predicate::Not(Box::new(of_parts(&own, false)))]);
+    }
+    others.push(Predicate::Or(vec![own, Predicate::And(continuation)]));
     *filter = Predicate::And(others);
 }
 

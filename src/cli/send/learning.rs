@@ -28,8 +28,9 @@ const START_BYTES: usize = 48 << 10;
 const PART_BYTES: usize = 12 << 10;
 /// The server samples so many lines of one part. Further ones would hide the end of a small file.
 const PART_LINES: usize = 400;
-/// A file that was last modified so soon after its creation may be a copy.
-const COPY_TIME_MAX: Duration = Duration::from_secs(60);
+/// A file may be a copy if it was written within this time, or at so many bytes a second.
+const COPY_TIME_MAX: Duration = Duration::from_millis(500);
+const COPY_RATE_MIN: u64 = 1 << 20;
 /// The lines of a file that was written longer ago do not show their zone by their arrival.
 const LIVE_AGE_MAX: SignedDuration = SignedDuration::from_secs(30);
 
@@ -148,7 +149,7 @@ fn learn(
 
 fn was_written_at_once(file: &Metadata) -> bool {
     let age = || file.modified().ok()?.duration_since(file.created().ok()?).ok();
-    age().is_some_and(|age| age < COPY_TIME_MAX)
+    age().is_some_and(|age| age < COPY_TIME_MAX + Duration::from_secs(file.len() / COPY_RATE_MIN))
 }
 
 /// The bodies of a sample, and whether the last of them is the end of the input.

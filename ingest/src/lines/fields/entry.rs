@@ -123,6 +123,11 @@ impl<'t> Entry<'t> {
             self.offer_keys(&fields, &roles, body.is_some(), weight, times);
         self.body =
             body.map(|at| take_text(&mut fields[at])).map(|(kind, it)| (kind, plain_text(it)));
+        if let Some((_, message)) = &mut self.body
+            && let Some(rest) = further_lines(message, &roles, &fields)
+        {
+            message.to_mut().push_str(rest);
+        }
         let body = body.filter(|at| !is_kept(&fields[*at].key));
         remove(&mut fields, [level, time, service, body]);
         if self
@@ -308,6 +313,20 @@ fn text_among(roles: &[Candidate], fields: &[Field<'_>]) -> Option<usize> {
         // `"error": true` is no text.
         _ => !is_kept(&fields[*at].key),
     })
+}
+
+/// The lines behind a message in a key that it has won over. loguru writes the whole entry that it
+/// would print as `text`, and only that has the stack trace (`_serialize_record` in _handler.py).
+fn further_lines<'f>(
+    message: &str,
+    roles: &[Candidate],
+    fields: &'f [Field<'_>],
+) -> Option<&'f str> {
+    let mut texts = roles.iter().filter(|it| it.key.role == Role::Text);
+    let own = texts.next().filter(|it| it.rank < 2)?;
+    let whole = fields[texts.find(|it| it.key.order < own.key.order)?.at].value.as_str()?;
+    let rest = whole[whole.find(&format!("{message}\n"))? + message.len()..].trim_end();
+    Some(rest).filter(|rest| !rest.is_empty())
 }
 
 /// The text of a record out of its field. What stands there only for want of a text stays a field.

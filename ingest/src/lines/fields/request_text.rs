@@ -74,7 +74,7 @@ impl<'t> RequestText<'t> {
         RequestText {
             request: request.map(|(method, target)| (words[method], words[target])),
             status: status.and_then(|at| status_code(words[at])),
-            duration_ms: find_duration(&words, request.is_some() || status.is_some()),
+            duration_ms: find_duration(&words, request.is_some(), status.is_some()),
             is_outcome: status.is_some_and(|at| has_reason(&words, at)) && words.contains(&"in"),
             last_number: find_last_number(behind),
             last_word: behind
@@ -237,14 +237,22 @@ fn duration_at(words: &[&str], at: usize) -> Option<f64> {
 }
 
 /// Prefers a time with a label. Of several others the first is the whole, and the rest its parts.
-fn find_duration(words: &[&str], has_request: bool) -> Option<f64> {
+fn find_duration(words: &[&str], has_request: bool, has_status: bool) -> Option<f64> {
     let all = || (0..words.len()).filter_map(|at| Some((at, duration_at(words, at)?)));
     let before = |at: usize, count: usize| &words[at.saturating_sub(count)..at];
     let has_label = |at: usize| before(at, 1).iter().any(|it| is_one_of(&DURATION_LABELS, it));
-    let is_of_request =
-        || has_request || words.iter().any(|word| is_one_of(&["request", "response"], word));
+    let is_of_request = || {
+        has_request
+            || has_status
+            || words.iter().any(|word| is_one_of(&["request", "response"], word))
+    };
     let is_spent = |at: usize| !before(at, 2).iter().any(|word| is_one_of(&WAITS, word));
-    let other = || all().find(|(at, _)| is_spent(*at)).filter(|_| is_of_request());
+    // Without a status the request may not have ended: "retrying 300 items in 500ms", "for 60s".
+    let is_planned = |at: usize| {
+        before(at, 1) == ["for"] || before(at, 5).iter().any(|word| is_one_of(&WAITS, word))
+    };
+    let is_whole = |at: usize| is_spent(at) && (has_status || !is_planned(at));
+    let other = || all().find(|(at, _)| is_whole(*at)).filter(|_| is_of_request());
     all().find(|(at, _)| has_label(*at) && is_spent(*at)).or_else(other).map(|(_, ms)| ms)
 }
 

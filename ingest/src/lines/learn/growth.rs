@@ -23,6 +23,8 @@ enum Step {
     Name(usize),
     Brackets,
     BracketsBeforeSeparator,
+    /// `[main] traceId=7f3a`, if a separator follows later.
+    BracketsBeforePair,
     /// A word with brackets that touch it: `app[7]`.
     IndexedWord,
     /// A word that no sentence begins with: `shop.Cart`, `4711`.
@@ -37,7 +39,12 @@ impl Step {
     /// So many lines must show it. A few messages may begin alike by chance.
     fn lines_min(self) -> usize {
         match self {
-            Step::Separator | Step::Level(0) | Step::Name(1) | Step::Pair | Step::Tag => 2,
+            Step::Separator
+            | Step::Level(0)
+            | Step::Name(1)
+            | Step::Pair
+            | Step::Tag
+            | Step::BracketsBeforePair => 2,
             Step::Level(_) | Step::Brackets | Step::BracketsBeforeSeparator | Step::IndexedWord => {
                 3
             }
@@ -54,6 +61,9 @@ impl Step {
             Step::Brackets => brackets(text),
             Step::BracketsBeforeSeparator => {
                 brackets(text).filter(|length| separator(text[*length..].trim_start()).is_some())
+            }
+            Step::BracketsBeforePair => {
+                brackets(text).filter(|at| Step::Pair.length_in(text[*at..].trim_start()).is_some())
             }
             Step::IndexedWord => {
                 let word = word(text)?;
@@ -142,7 +152,7 @@ fn next_steps(lines: &[CutLine<'_>], times: &TimestampParser<'_>) -> Vec<Step> {
         );
         return steps;
     }
-    steps.extend([Step::Brackets, Step::Tag, Step::Name(1), Step::Pair]);
+    steps.extend([Step::Brackets, Step::BracketsBeforePair, Step::Tag, Step::Name(1), Step::Pair]);
     steps.extend([Step::IndexedWord, Step::Code, Step::Name(2), Step::Name(3)]);
     steps
 }

@@ -15,7 +15,7 @@ use crate::lines::fields::key_words::ID_WORDS;
 use crate::lines::fields::request_text::LAST_WORD;
 
 /// The lines of a request lie within this time.
-const REQUEST_NS_MAX: i64 = 300_000_000_000;
+pub(crate) const REQUEST_NS_MAX: i64 = 300_000_000_000;
 /// A shorter id that begins like all others is a counter or an address.
 const SORTED_ID_BYTES_MIN: usize = 20;
 /// Words that say whose id a key has.
@@ -100,7 +100,7 @@ pub(super) fn id_within(text: &str) -> Option<&str> {
 
 /// Whether a text has a long run of hexadecimal digits, or one in which digits and letters take
 /// turns. A name has its numbers at the ends of its words.
-fn is_random(text: &str) -> bool {
+pub(crate) fn is_random(text: &str) -> bool {
     let is_random_run = |run: &str| {
         let bytes = run.as_bytes();
         let turns = bytes.windows(2).filter(|it| it[0].is_ascii_digit() != it[1].is_ascii_digit());

@@ -11,7 +11,7 @@
 
 mod growth;
 mod heads;
-mod ids;
+pub(crate) mod ids;
 pub(crate) mod learning;
 mod naming;
 mod prefixes;

@@ -96,6 +96,8 @@ fn column(lines: &[CutLine<'_>], at: usize, before: &Layout, times: &TimestampPa
         || is_label(lines, at)
     {
         "_"
+    } else if !has("thread.name") && !most(&groups::is_logger) && is_before_logger(lines, at) {
+        "thread.name"
     } else if !has("logger") && has_level && most(&is_name) && !is_named_later(lines, at, "logger")
     {
         "logger"
@@ -121,6 +123,14 @@ fn name_of<'n>(token: &'n Token<'_>) -> Option<&'n str> {
 
 fn is_named_later(lines: &[CutLine<'_>], at: usize, name: &str) -> bool {
     lines[0].tokens[at + 1..].iter().any(|token| name_of(token) == Some(name))
+}
+
+/// Whether a column stands in brackets, and a later one has names with dots.
+fn is_before_logger(lines: &[CutLine<'_>], at: usize) -> bool {
+    let tokens = &lines[0].tokens;
+    let has_loggers =
+        |later: usize| is_share(90, lines, |line| groups::is_logger(line.tokens[later].value));
+    at > 0 && tokens[at - 1].value == "[" && (at + 1..tokens.len()).any(has_loggers)
 }
 
 /// Whether a column always has the same word before a value that has a name: `pid` of `[pid 77]`.

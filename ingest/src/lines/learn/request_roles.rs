@@ -48,6 +48,11 @@ pub(super) fn learn(table: &Table, learned: &mut LearnedFormat) {
     let (paths, urls) = (targets(|text| text.starts_with('/')), targets(is_url));
     let durations = duration_columns(table, &is_request, learned);
 
+    if table.rows.iter().any(|row| row.has_lone_duration) {
+        let guess = "finds_requests: some messages give a duration, but no status";
+        learned.guesses.push(guess.to_owned());
+    }
+
     let keys = |columns: &[&Column]| Keys::of(columns.iter().map(|it| it.key.as_str()));
     let format = &mut learned.format;
     format.method_key = keys(&methods);

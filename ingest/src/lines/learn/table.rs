@@ -42,6 +42,8 @@ pub(super) struct Row {
     pub(super) has_level: bool,
     /// Whether its message has a request or a status.
     pub(super) has_request: bool,
+    /// Whether its message has a duration, and no status.
+    pub(super) has_lone_duration: bool,
     /// Whether its text has a request id.
     pub(super) has_id: bool,
 }
@@ -189,6 +191,7 @@ impl Row {
         Row {
             time: entry.time,
             has_level: entry.level.is_some(),
+            has_lone_duration: !is_access && found.duration_ms.is_some() && found.status.is_none(),
             has_request: found.request.is_some() || found.status.is_some(),
             ..Row::default()
         }

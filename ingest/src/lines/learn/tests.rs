@@ -220,6 +220,42 @@ fn a_long_stack_trace_does_not_hide_that_plain_lines_continue_a_record() {
 }
 
 #[test]
+fn two_lines_show_a_head_with_empty_pairs() {
+    let body = "2026-11-03 10:00:00 ERROR [main] traceId= spanId= c.s.Mail : not sent\n\
+        2026-11-03 10:00:01 ERROR [task-1] traceId= spanId= c.s.Mail : not sent";
+    let log = logs(body).remove(1);
+    assert_eq!(log.message().unwrap(), "not sent");
+    let names = ["thread.name", "logger"].map(|key| attribute(&log, key).unwrap());
+    assert_eq!(names, ["task-1", "c.s.Mail"]);
+}
+
+#[test]
+fn a_message_keeps_the_stack_trace_of_the_printed_line() {
+    let line = r#"{"text":"10:00:# | ERROR | no\nTraceback\n","record":{"message":"no"}}"#;
+    assert_eq!(logs(&lines(line))[0].message().unwrap(), "no\nTraceback");
+}
+
+#[test]
+fn a_planned_time_is_no_duration() {
+    for text in ["cached GET /a with 5 rows for 60s", "GET /a failed, retrying 3 items in 500ms"] {
+        assert_eq!(attribute(&logs(text)[0], "duration_ms"), None, "{text}");
+    }
+    let guesses = learned(&lines("2026-12-01 10:00:# INFO GET /a took #ms")).guesses;
+    assert!(guesses[0].starts_with("finds_requests"), "{guesses:?}");
+}
+
+#[test]
+fn ids_under_any_key_show_a_zone_across_a_change_of_clocks() {
+    let part = |lines: [&str; 2]| [request(self::lines(&lines.join("\n")).as_bytes())];
+    let zoned = part(["2026-10-24T10:#:00Z INFO a x=%a", "2026-10-26T10:#:00Z INFO a x=%b"]);
+    let local = part(["2026-10-24 12:#:00 INFO b y=%a", "2026-10-26 11:#:00 INFO b y=%b"]);
+    let known = LearnedFile::of(&zoned, None, false).zoned_id_times(&zoned);
+    let mut file = LearnedFile::of(&local, None, false);
+    file.take_zone(&local, &known, None);
+    assert_eq!(formats_of(&file)[0].format.timezone.as_deref(), Some("Europe/Amsterdam"));
+}
+
+#[test]
 fn a_signal_of_redis_is_a_record() {
     let body = lines("1:M 25 Apr 2024 05:32:#.019 * Server initialized")
         + "1:signal-handler (1714024483) Received SIGTERM scheduling shutdown...";

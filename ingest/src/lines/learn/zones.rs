@@ -19,6 +19,9 @@ const LIKELY_DELAYS: std::ops::RangeInclusive<i64> = -300..=300;
 const WRITE_DELAYS: std::ops::RangeInclusive<i64> = -2..=5;
 /// Two services log one request within so many seconds.
 const REQUEST_DELAYS: std::ops::RangeInclusive<i64> = -60..=60;
+/// Fewer requests show a zone only if the services log them this close together.
+const REQUESTS_MIN: usize = 3;
+const CLOSE_DELAYS: std::ops::RangeInclusive<i64> = -2..=2;
 /// The lines of a backlog pass the offset of each zone on their way to the present. So for this
 /// long after a late line, a delay shows no zone.
 const BACKLOG_NS: i64 = 600_000_000_000;
@@ -83,18 +86,35 @@ pub(crate) fn of_file(
     (1..=14).contains(&hours).then(|| (zone_name(3_600 * hours as i32, None, modified), true))
 }
 
-/// The zone that nine in ten requests show. Each has its clock, and its time in another file.
+/// The zone that most requests show. Each has its clock, and its time in another file.
 pub(crate) fn of_shared_ids(
     requests: &[(UnixNanos, UnixNanos)],
     machine_zone: Option<&str>,
 ) -> Option<String> {
+    // Any two times are near each other in some zone, so a few must agree closely.
+    let delays = if requests.len() < REQUESTS_MIN { CLOSE_DELAYS } else { REQUEST_DELAYS };
     let offset =
-        |(clock, time): &(_, UnixNanos)| (zone_offset(*clock, *time, REQUEST_DELAYS), *time);
-    let mut offsets = Vec::from_iter(requests.iter().map(offset));
+        |(clock, time): &(_, _)| Some((zone_offset(*clock, *time, delays.clone())?, *time));
+    let mut offsets = Vec::from_iter(requests.iter().filter_map(offset));
     offsets.sort_unstable();
     let (usual, time) = *offsets.get(offsets.len() / 2)?;
-    let is_shown = super::is_share(90, &offsets, |(offset, _)| *offset == usual);
-    Some(zone_name(usual.filter(|_| is_shown)?, machine_zone, time))
+    let count = |zone: &TimeZone| offsets.iter().filter(|it| offset_at(zone, it.1) == it.0).count();
+    let mut name = zone_name(usual, machine_zone, time);
+    let mut fitting = count(&zone_of(&name)?);
+
+    // The clocks may have changed within the file. Any zone with that change will do.
+    if fitting < offsets.len() {
+        let cities = jiff::tz::db().available().map(|name| name.to_string());
+        let mut cities = Vec::from_iter(cities.filter(|name| name.contains('/')));
+        cities.sort_by_cached_key(|name| (!name.starts_with("Europe/"), name.clone()));
+        for city in machine_zone.map(str::to_owned).into_iter().chain(cities) {
+            let own = zone_of(&city).map_or(0, |zone| count(&zone));
+            if own > fitting {
+                (name, fitting) = (city, own);
+            }
+        }
+    }
+    (4 * fitting >= 3 * requests.len()).then_some(name)
 }
 
 fn offset_at(zone: &TimeZone, time: UnixNanos) -> i32 {

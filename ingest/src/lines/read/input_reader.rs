@@ -415,7 +415,11 @@ impl<'t> InputReader<'_, '_, 't> {
         if let Some(earlier) = self.earlier_part(&around, &text) {
             return self.continuation(around, text, earlier);
         }
+        self.read_line(around, text)
+    }
 
+    /// Reads a line that belongs to no record of an earlier request.
+    fn read_line(&mut self, around: Around<'t>, text: Cow<'t, str>) -> Result<(), DecodeError> {
         // A text of several parts does not outlive this call, so its entry is copied.
         let times = self.times;
         let stamp = around.entry.stamp();
@@ -453,19 +457,12 @@ impl<'t> InputReader<'_, '_, 't> {
         text: Cow<'t, str>,
         earlier: EarlierPart,
     ) -> Result<(), DecodeError> {
-        // The start of an object was stored as text, so only now its fields can be read.
-        let whole = earlier.followed_by(&text);
-        if earlier.end.is_cut
-            && whole.starts_with('{')
-            && let Object::Read(fields, end) = object(&whole, &mut self.request.budget)?
-            && whole[end..].trim().is_empty()
-        {
-            let (source, fields) = (around.source, fields.into_iter().map(Field::into_owned));
-            self.fields(around, ReadFields::of_json(fields.collect(), None))?;
+        // A runtime may have cut the line within its head, so it is read again as a whole.
+        if let Some(start) = &earlier.cut_line {
+            let (source, whole) = (around.source, format!("{start}{text}"));
+            self.read_line(around, whole.clone().into())?;
             if let Some(record) = self.open(source) {
-                record.entry.time = Some(UnixNanos(earlier.time));
-                record.merged = Some(whole);
-                record.earlier = Some(Box::new(earlier));
+                record.complete(earlier, whole);
             }
             return Ok(());
         }
@@ -507,9 +504,8 @@ impl<'t> InputReader<'_, '_, 't> {
         if let Parsed::Message(head) = &parsed {
             first.head_bytes = head.end;
             first.id = head.id.map(str::to_owned);
-            let format = &around.reading.format;
-            first.is_odd = !head.is_of_layout
-                && (head.end > 0 || !format.layouts.is_empty() || format.pattern.is_some());
+            first.is_odd =
+                !head.is_of_layout && (head.end > 0 || around.reading.format.has_layouts());
             open.level_at = head.level_at;
             if join::untagged(text, head.end).trim_start().is_empty() {
                 open.tail.stage = Stage::Empty;

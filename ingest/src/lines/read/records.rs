@@ -118,6 +118,21 @@ impl<'t> Record<'t> {
         self.earlier = Some(Box::new(earlier));
     }
 
+    /// Makes it the last part of a line that a runtime has cut. It was read from the whole line.
+    pub(crate) fn complete(&mut self, earlier: EarlierPart, line: String) {
+        self.entry.time = Some(UnixNanos(earlier.time));
+        self.entry.level.take_if(|_| !earlier.level.is_empty());
+        self.first.head_bytes = 0;
+        self.open.iter_mut().for_each(|open| open.names_end = None);
+        self.merged = Some(line);
+        self.earlier = Some(Box::new(earlier));
+    }
+
+    /// Whether it has only the further lines of a record of an earlier request.
+    fn is_rest(&self) -> bool {
+        self.earlier.is_some() && self.merged.is_none()
+    }
+
     pub(crate) fn is_empty_line(&self) -> bool {
         let first = self.lines.first;
         !self.is_object && first.inner == first.end
@@ -363,7 +378,7 @@ impl LineReader<'_> {
         let attributes = self.rows.builder.attributes();
         record.push_fields(message, &self.options.attributes, attributes);
         let searched = match &record.first {
-            _ if self.options.is_raw || record.earlier.is_some() && !record.is_object => "",
+            _ if self.options.is_raw || record.is_rest() => "",
             FirstLine { is_access: true, .. } => &input.text[first.inner..first.end],
             _ => record.entry.text().unwrap_or_default(),
         };
@@ -387,6 +402,10 @@ impl LineReader<'_> {
         let body = sent.as_deref().filter(|_| message.kind == Kind::Body);
         // Only a line that is stored as it was sent has colour codes, and they may touch an id.
         let searched = if self.options.is_raw { without_colours(&plain) } else { (&*plain).into() };
+        let searched = match record.merged.as_ref().filter(|_| record.earlier.is_some()) {
+            Some(line) => format!("{line}\n{}", record.entry.text().unwrap_or_default()).into(),
+            None => searched,
+        };
         let implied = original.or(body.filter(|_| !record.has_own_original()));
         let is_row = self.note_row(input, &record, &line, [original, body]);
         let level = record.entry.level.as_ref();
@@ -422,7 +441,7 @@ impl LineReader<'_> {
         }
         record.reading.count(SourceCounts {
             records: 1,
-            fitting: u64::from(!record.first.is_odd),
+            fitting: u64::from(!record.first.is_odd || !record.reading.format.has_layouts()),
             with_time: u64::from(record.entry.time.is_some()),
             without_zone: u64::from(lacks_zone),
             with_level: u64::from(level.is_some()),
@@ -431,8 +450,8 @@ impl LineReader<'_> {
         // A stack trace goes on behind an empty line.
         let source = record.source.filter(|_| !plain.trim_start().is_empty());
         if let Some((source, end)) = source.zip(record.open) {
-            let earlier = record.earlier.clone().filter(|_| !record.is_object);
-            self.rows.open_rows.push(OpenRow { source, row, end: end.stored(), earlier });
+            let (earlier, is_whole) = (record.earlier.clone(), !record.is_rest());
+            self.rows.open_rows.push(OpenRow { source, row, end: end.stored(), earlier, is_whole });
         }
         self.previewed.iter_mut().for_each(|previewed| previewed.push(record.previewed(input)));
     }

@@ -324,8 +324,9 @@ impl<'d> LogAppender<'d> {
             if let Some(earlier) = read.earlier {
                 self.mark_continuation(earlier);
             }
-            // An object that was put together from its parts is a whole record.
-            if let Some(earlier) = read.earlier.filter(|_| read.fields.is_none()) {
+            if let Some(earlier) =
+                read.earlier.filter(|it| !it.level.is_empty() || it.cut_line.is_none())
+            {
                 self.mark_whole_trace(earlier, read.message);
             } else {
                 self.mark_exception(read.message);
@@ -411,10 +412,12 @@ impl<'d> LogAppender<'d> {
 
     /// Gives the further lines of a record its whole stack trace.
     fn mark_whole_trace(&mut self, earlier: &EarlierPart, text: &str) {
-        // Tags alone are no message.
-        let is_empty = earlier.end.tail.stage == Stage::Empty;
-        let whole = if is_empty { text.to_owned() } else { earlier.followed_by(text) };
-        if earlier.end.tail.is_trace() || has_trace(&whole) {
+        // Tags alone are no message, and a line that was cut has been read again.
+        let is_whole = earlier.end.tail.stage == Stage::Empty || earlier.cut_line.is_some();
+        let whole = if is_whole { text.to_owned() } else { earlier.followed_by(text) };
+        // The group of an error reads the last part that has these attributes.
+        let is_cut_error = earlier.cut_line.is_some() && severity(0, &earlier.level).is_error();
+        if earlier.end.tail.is_trace() || is_cut_error || has_trace(&whole) {
             // `has:exception` finds only the part in which the exception gets its name. Its group
             // reads the type of the last part.
             if exception_type(&earlier.text).is_none() {
@@ -464,7 +467,9 @@ impl<'d> LogAppender<'d> {
         let Some(earlier) = raw.read.and_then(|read| read.earlier) else {
             return found.resolve(raw.trace_id, raw.span_id);
         };
-        earlier.request_ids.iter().for_each(|id| found.inherit(id));
+        // The cut may have been within an id.
+        let is_cut = |id: &&String| earlier.cut_line.as_ref().is_some_and(|it| it.ends_with(*id));
+        earlier.request_ids.iter().filter(|id| !is_cut(id)).for_each(|id| found.inherit(id));
         let trace_id = raw.trace_id.or(earlier.trace_id.map(TraceId));
         found.resolve(trace_id, raw.span_id.or(earlier.span_id.map(SpanId)))
     }

@@ -110,6 +110,7 @@ impl Listing<'_> {
             DeleteAnswer { completeness: completeness(&scanned?), ..matches.answer(tenant) };
         Ok(FoundDeletion {
             records,
+            by_id: None,
             ranges,
             search,
             snapshot: context.snapshot.clone(),

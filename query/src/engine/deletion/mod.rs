@@ -12,6 +12,7 @@ use needle_storage::{DeletedRanges, DeletedRecords, Search, Snapshot};
 
 use super::QueryEngine;
 use crate::error::QueryError;
+use crate::journey::late_ids::{self, LateIdKey};
 use crate::response::{DeleteAnswer, Scope};
 use crate::search::warnings;
 use listing::Listing;
@@ -55,6 +56,9 @@ pub enum DeleteBy {
 /// The records of a deletion that has not happened yet.
 pub(crate) struct FoundDeletion {
     pub(crate) records: DeletedRecords,
+    /// Those that carry an id, if `records` lists them with others. This also covers shards that
+    /// cannot be read now.
+    pub(crate) by_id: Option<DeletedRecords>,
     pub(crate) ranges: DeletedRanges,
     /// Selects them in `snapshot`.
     pub(crate) search: Search,
@@ -74,7 +78,7 @@ impl QueryEngine {
         until: RecordId,
         with_texts: bool,
     ) -> Result<FoundDeletion, QueryError> {
-        let own = tenant.clone();
+        let (own, late) = (tenant.clone(), self.late_id_keys.of(tenant));
         self.run("delete", tenant, move |context| {
             let examined = until.min(context.snapshot.next_record_id());
             let listing = Listing {
@@ -86,12 +90,7 @@ impl QueryEngine {
                 word_match: None,
             };
             match &request {
-                DeleteRequest::Id(id) => {
-                    let test = id_test(id)?;
-                    let records = DeletedRecords::WithIds { terms: test.terms(), before: until };
-                    let search = unlimited(Predicate::Id(test.clone()), None, None);
-                    Ok(FoundDeletion { records, ..listing.list(search, Some(&test))? })
-                }
+                DeleteRequest::Id(id) => find_id(&listing, &id_test(id)?, until, &late),
                 DeleteRequest::Matching(scope, DeleteReading { by, word_match }) => {
                     let typed_texts = scope.query.typed_texts();
                     let listing = Listing { typed_texts, word_match: *word_match, ..listing };
@@ -101,6 +100,31 @@ impl QueryEngine {
         })
         .await
     }
+}
+
+/// Finds the records that carry an id, their other parts, and those that were stored before its
+/// key became an id.
+fn find_id(
+    listing: &Listing<'_>,
+    test: &IdTest,
+    until: RecordId,
+    late: &[LateIdKey],
+) -> Result<FoundDeletion, QueryError> {
+    let carried = Predicate::Id(test.clone());
+    let found = listing.list(unlimited(carried.clone(), None, None), Some(test))?;
+    let mut others = Vec::from_iter(continuations::of(listing.context, &found)?);
+    let searches = late.iter().filter_map(|key| late_ids::search_for(key, &test.ids));
+    others.extend(searches.map(|search| search.predicate));
+
+    let by_id = DeletedRecords::WithIds { terms: test.terms(), before: until };
+    if !others.is_empty() {
+        others.push(carried);
+        let all = listing.list(unlimited(Predicate::Or(others), None, None), None)?;
+        if all.answer.matched > found.answer.matched {
+            return Ok(FoundDeletion { by_id: Some(by_id), ..all });
+        }
+    }
+    Ok(FoundDeletion { records: by_id, ..found })
 }
 
 /// Finds the records of a condition.

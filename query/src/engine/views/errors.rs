@@ -59,8 +59,10 @@ impl QueryEngine {
         self.answer_in_time("errors", tenant, range, move |context, start| {
             let buckets = histogram::buckets(&layout, context.snapshot.time_bounds())?;
             let all = Scope { start, ..scope.clone() };
-            let continued = ContinuedErrors::of(context, &all)?;
+            let of_parts = context.with_later_parts();
+            let continued = ContinuedErrors::of(&of_parts, &all)?;
             let has_parts = !continued.is_empty();
+            let context = if has_parts { &of_parts } else { context };
             let errors = all.narrowed(&if has_parts { may_be_error() } else { IS_ERROR.into() })?;
             context.select(&errors.query, start, end)?.noting_skipped();
             let mut shapes = ShapeCounter::new(context, has_parts);
