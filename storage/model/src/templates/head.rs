@@ -87,8 +87,9 @@ fn after_ids(text: &str, has_id: impl Fn(&str) -> bool) -> Option<&str> {
     let end = if text.starts_with('[') {
         text.find(']')? + 1
     } else {
-        let first = text.find(' ')?;
-        if text[..first].ends_with(':') { first + 1 + text[first + 1..].find(' ')? } else { first }
+        let end_of_word = |start: usize| Some(start + text[start..].find([' ', '\t'])?);
+        let first = end_of_word(0)?;
+        if text[..first].ends_with(':') { end_of_word(first + 1)? } else { first }
     };
     Some(text[end..].trim_start()).filter(|rest| !rest.is_empty() && has_id(&text[..end]))
 }
@@ -142,6 +143,7 @@ mod tests {
             ("2026-12-18 01:12:03 77 WARNING nova.api [req-7 -] slow", "slow"),
             ("ERROR order req-7 failed", "ERROR order req-7 failed"),
             ("[req-7]", "[req-7]"),
+            ("[INFO]\t2026-12-18T01:12:03Z\treq-7\tLoaded 7 carts", "Loaded 7 carts"),
         ] {
             assert_eq!(without_head(message, |part| part.contains("req-7")), expected);
         }
