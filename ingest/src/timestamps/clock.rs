@@ -60,15 +60,18 @@ pub(super) fn with_clock_of_java(scan: &mut Scan<'_>, date: WrittenDate) -> Opti
     clock.on(date, scan)
 }
 
-/// `01:12:03.123`, `1:12`, `011203`
+/// `01:12:03.123`, `1:12`, `011203`, and `01-12-03` as in the name of a file
 #[inline]
 pub(super) fn clock(scan: &mut Scan<'_>, date: WrittenDate) -> Option<Clock> {
     let has_date = date != WrittenDate::None;
     let digits = scan.rest().iter().take(7).take_while(|byte| byte.is_ascii_digit()).count();
     // 011203, as in 20261218T011203Z
     let is_compact = matches!(digits, 4 | 6) && has_date;
+    let has_dashes =
+        has_date && matches!(scan.rest(), [_, _, b'-', _, _, b'-', _, b'0'..=b'9', ..]);
+    let separator = if has_dashes { b'-' } else { b':' };
     let hour = if is_compact { scan.two()? } else { scan.number(2)?.0 as u8 };
-    if scan.skip(b':') == is_compact {
+    if scan.skip(separator) == is_compact {
         return None;
     }
     let mut is_padded = true;
@@ -79,7 +82,7 @@ pub(super) fn clock(scan: &mut Scan<'_>, date: WrittenDate) -> Option<Clock> {
         })
     };
     let minute = part(scan)?;
-    let has_second = if is_compact { digits == 6 } else { scan.skip(b':') };
+    let has_second = if is_compact { digits == 6 } else { scan.skip(separator) };
     if !has_second {
         // Without a date, a clock has seconds or a half of the day without a blank: "at 10:22" is a
         // part of a sentence, "10:22:05" and "10:22AM" (zerolog, Go's `Kitchen`) are times.

@@ -10,6 +10,7 @@
 use std::sync::LazyLock;
 
 use http::StatusCode;
+use needle_storage::predicate::duration_ns;
 use regex::Regex;
 
 /// The key of a bare number behind a request, such as nginx's `$request_time`.
@@ -230,9 +231,12 @@ pub(crate) fn split_number(word: &str) -> Option<(f64, &str)> {
     word.starts_with(|c: char| c.is_ascii_digit()).then_some((number.parse().ok()?, unit))
 }
 
-/// The milliseconds at a place. The unit may be the next word.
+/// The milliseconds at a place. The unit may be the next word. Go writes `2m31.5s`.
 fn duration_at(words: &[&str], at: usize) -> Option<f64> {
     let (number, unit) = split_number(words.get(at)?)?;
+    if unit.ends_with('s') && unit.contains(|c: char| c.is_ascii_digit()) {
+        return Some(duration_ns(words[at])? / 1e6);
+    }
     Some(number * unit_ms(if unit.is_empty() { words.get(at + 1)? } else { unit })?)
 }
 
@@ -298,6 +302,7 @@ mod tests {
             ("Method=GET | URL=/a | Duration=2.5s | Status=401", "GET /a 401 2500"),
             ("Crawled (200) <GET http://a.example/>", "GET http://a.example/ 200 -"),
             ("Completed 200 OK in 28ms (Views: 20.3ms)", "- - 200 28"),
+            ("| 200 | 2m31.5s | ::1 | POST /a", "POST /a 200 151500"),
             ("Sent 302 in 15ms", "- - 302 15"),
             ("Request finished in 364.5ms 200 text/html", "- - 200 364.5"),
             ("REPORT RequestId: 7\tDuration: 36.5 ms\tBilled Duration: 37 ms", "- - - 36.5"),

@@ -17,6 +17,9 @@ use crate::lines::head::Head;
 use crate::lines::head::shape::Token;
 use crate::timestamps::TimestampParser;
 
+/// No sentence ends with these.
+const OPEN_WORDS: [&str; 9] = ["at", "by", "for", "from", "of", "on", "to", "via", "with"];
+
 /// The fields that a message ends with.
 #[derive(Debug)]
 pub(crate) struct MessageTail<'t> {
@@ -191,8 +194,9 @@ impl<'t> Entry<'t> {
         if let Some(level) = stated_level(&fields).filter(|_| !is_object && !has_level) {
             self.offer_level(level, Evidence::Guess);
         }
-        // "joined cluster: node=web1" says something only with its fields.
-        let is_open = before.is_empty() || before.ends_with([':', '=', '(']);
+        // "joined cluster: node=web1" and "listening on port=80" say something only with fields.
+        let ends_open = || before.rsplit_once(' ').is_some_and(|(_, it)| OPEN_WORDS.contains(&it));
+        let is_open = before.is_empty() || before.ends_with([':', '=', '(']) || ends_open();
         self.set_text(if is_open { message } else { unquoted(before) });
         self.add_fields(fields);
         !before.is_empty()

@@ -62,6 +62,12 @@ pub(crate) fn process(text: &str) -> Option<(Vec<Field<'_>>, usize)> {
     Some((fields, end + 2))
 }
 
+/// `AH00169`, `ORA-00600`
+pub(crate) fn is_message_code(word: &str) -> bool {
+    let number = word.trim_start_matches(|c: char| c.is_ascii_uppercase()).trim_start_matches('-');
+    (3..word.len()).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Whether the text behind a word shows that the word is the first item of a list:
 /// `Fatal: 0, skipped: 3`, or for a letter `(E) exit, (R) retry`.
 pub(crate) fn begins_list(after: &str, is_letter: bool) -> bool {

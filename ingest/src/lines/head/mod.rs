@@ -506,7 +506,12 @@ impl<'t> Scanner<'t, '_> {
             return false;
         }
         let has_colon = word.len() > name.len();
-        if self.head.level.is_some() && has_colon && severity_of_word(name).is_some() {
+        // `ERROR in app: ` of Flask
+        if word == "in" && self.head.is_complete() && self.at == self.head.level_at.1 + 1 {
+            return self.module();
+        }
+        let begins_message = || severity_of_word(name).is_some() || groups::is_message_code(name);
+        if self.head.level.is_some() && has_colon && begins_message() {
             return false;
         }
         if self.head.level.is_none()
@@ -556,6 +561,17 @@ impl<'t> Scanner<'t, '_> {
             self.commit();
         }
         is_logger && (is_column || after.starts_with(" [") || is_place)
+    }
+
+    /// Takes the name behind `in `, if a colon ends it. The message follows.
+    fn module(&mut self) -> bool {
+        let mut words = self.rest().split(' ');
+        if let Some(name) = words.nth(1).and_then(|word| word.strip_suffix(':')) {
+            self.at += "in :".len() + name.len();
+            self.open.push(Word::Name(name));
+            self.commit();
+        }
+        false
     }
 
     /// The length of the name at this place, with the colons behind it.

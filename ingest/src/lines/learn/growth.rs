@@ -17,6 +17,12 @@ const SEPARATORS: [char; 10] = ['-', '#', '*', '>', '~', '»', '—', '–', ':'
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Step {
     Separator,
+    /// The rest of the brackets in which the head ends.
+    Closing,
+    /// A word and two long numbers, as Django's manual has the module, the process and the thread.
+    NameAndThread,
+    /// A time in brackets.
+    Time,
     /// So many words, and then a level.
     Level(usize),
     /// So many words, the last of which a separator ends.
@@ -40,6 +46,9 @@ impl Step {
     fn lines_min(self) -> usize {
         match self {
             Step::Separator
+            | Step::Closing
+            | Step::NameAndThread
+            | Step::Time
             | Step::Level(0)
             | Step::Name(1)
             | Step::Pair
@@ -56,9 +65,11 @@ impl Step {
     fn length_in(self, text: &str) -> Option<usize> {
         match self {
             Step::Separator => separator(text),
+            Step::Closing => Some(enclosed_length(text, b'[')? + 1),
+            Step::NameAndThread => behind_words(text, 1, process_and_thread),
             Step::Level(words) => behind_words(text, words, level),
             Step::Name(words) => behind_words(text, words - 1, name),
-            Step::Brackets => brackets(text),
+            Step::Brackets | Step::Time => brackets(text),
             Step::BracketsBeforeSeparator => {
                 brackets(text).filter(|length| separator(text[*length..].trim_start()).is_some())
             }
@@ -105,9 +116,11 @@ pub(super) fn grow<'t>(
             line.extend(length);
             let is_column = |part: &&mut Part| matches!(part, Part::Column { .. });
             let last = line.tokens.iter_mut().map(|token| &mut token.part).rfind(is_column);
-            last.filter(|_| matches!(step, Step::Level(_)))
-                .into_iter()
-                .for_each(|it| *it = Part::Level);
+            match (step, last) {
+                (Step::Level(_), Some(last)) => *last = Part::Level,
+                (Step::Time, Some(last)) => *last = Part::Time,
+                _ => {}
+            }
             lines.push(line);
         }
         all.extend(Some(shorter).filter(|shorter| shorter.len() > 1));
@@ -133,13 +146,21 @@ pub(super) fn grow<'t>(
 fn next_steps(lines: &[CutLine<'_>], times: &TimestampParser<'_>) -> Vec<Step> {
     let most = |test: &dyn Fn(&str) -> bool| is_share(50, lines, |it| test(it.rest().trim_start()));
     let mut steps = vec![Step::Separator];
-    if most(&|rest| begins_message(rest, times)) {
+    let is_time = |rest: &str| {
+        brackets(rest).is_some_and(|length| times.end_of_time(&rest[1..]) == Some(length - 2))
+    };
+    steps.extend((!lines[0].has(&Part::Time) && most(&is_time)).then_some(Step::Time));
+    let count = |sign: &str| lines[0].tokens.iter().filter(|token| token.value == sign).count();
+    let is_enclosed = count("[") > count("]");
+    if most(&|rest| begins_message(rest, times)) && !is_enclosed {
         return steps;
     }
     let has_level = lines[0].has(&Part::Level) || lines[0].tokens.iter().any(is_glog_time);
     if !has_level {
         steps.extend((0..4).map(Step::Level));
     }
+
+    steps.extend(is_enclosed.then_some(Step::Closing));
 
     // A level and a separator close a head, but for names that have a separator of their own.
     let last = lines[0].tokens.last().map_or("", |token| token.value);
@@ -153,7 +174,8 @@ fn next_steps(lines: &[CutLine<'_>], times: &TimestampParser<'_>) -> Vec<Step> {
         return steps;
     }
     steps.extend([Step::Brackets, Step::BracketsBeforePair, Step::Tag, Step::Name(1), Step::Pair]);
-    steps.extend([Step::IndexedWord, Step::Code, Step::Name(2), Step::Name(3)]);
+    steps.extend([Step::IndexedWord, Step::NameAndThread, Step::Code]);
+    steps.extend([Step::Name(2), Step::Name(3)]);
     steps
 }
 
@@ -200,7 +222,7 @@ fn vote(step: Step, lines: &[CutLine<'_>]) -> Option<Vec<Option<usize>>> {
         .iter()
         .all(|it| !it.trim_end_matches(SEPARATORS).contains(['.', '_', '/', '=', '[', '(', '<']));
     let is_varied = match step {
-        Step::Level(_) | Step::Tag | Step::Pair => true,
+        Step::Level(_) | Step::Tag | Step::Pair | Step::Closing | Step::NameAndThread => true,
         Step::Separator => count_distinct(lines.iter().map(|line| line.line)) > 1,
         _ if count_distinct(&taken) > 1 && step.lines_min() < 5 => true,
         Step::Name(1) if !is_plain && taken.iter().all(|it| it.ends_with(" :")) => true,
@@ -261,17 +283,25 @@ fn level(text: &str) -> Option<usize> {
     is_marked.then_some(word.len())
 }
 
-/// A word with the separator behind it. `Request: ` begins a message.
+/// A word with the separator behind it. `Request: ` and `RequestId: ` begin a message.
 fn name(text: &str) -> Option<usize> {
     let word = word(text)?;
     let behind = text[word.len()..].trim_start_matches(' ');
     let length = separator(behind).filter(|_| !behind.starts_with([']', ')', '#', '*']))?;
+    let noun = word.trim_end_matches("Id").trim_end_matches("ID");
     let is_label = text[word.len()..].starts_with(':')
         && word.starts_with(char::is_uppercase)
-        && (word.chars().skip(1).all(char::is_lowercase) || !word.contains(char::is_lowercase));
+        && (noun.chars().skip(1).all(char::is_lowercase) || !noun.contains(char::is_lowercase));
     // `path:/cart|method:GET`
     let is_pair = word.replace("::", "").contains(':') && text[word.len()..].starts_with('|');
     (!is_label && !is_pair).then_some(text.len() - behind.len() + length)
+}
+
+fn process_and_thread(text: &str) -> Option<usize> {
+    const THREAD_DIGITS_MIN: usize = 4;
+    let mut numbers = text.split(' ').take_while(|word| word.parse::<u64>().is_ok());
+    let (process, thread) = (numbers.next()?, numbers.next()?);
+    (thread.len() >= THREAD_DIGITS_MIN).then_some(process.len() + 1 + thread.len())
 }
 
 fn code(text: &str) -> Option<usize> {

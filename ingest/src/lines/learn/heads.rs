@@ -134,10 +134,13 @@ impl<'t> Starts<'t> {
                 starts.plain += group.iter().filter(|line| !line.is_sure).count();
                 continue;
             }
-            starts.timed += if group[0].has(&Part::Time) { group.len() } else { 0 };
             let (is_sure, tokens) = (group[0].is_sure, group[0].tokens.len());
+            let (has_time, lines) = (group[0].has(&Part::Time), group.len());
             let grown =
                 if 4 * group.len() >= heads { growth::grow(group, times) } else { vec![group] };
+
+            let timed = grown.iter().filter(|it| it[0].has(&Part::Time));
+            starts.timed += if has_time { lines } else { timed.map(Vec::len).sum() };
 
             // The general rules read a few lines as well as a layout would.
             let is_news = |it: &Group<'_>| !is_sure || it[0].tokens.len() > tokens;

@@ -80,7 +80,9 @@ fn column(lines: &[CutLine<'_>], at: usize, before: &Layout, times: &TimestampPa
     };
     let values = lines.iter().map(|line| (line.tokens[at].value, time_of(line)));
     let known = usual_name(&all);
-    let name = if is_share(50, &filled, |token| groups::pairs(token.value).is_some()) {
+    let name = if most(&|it| times.end_of_time(it) == Some(it.len()) && it.contains(':')) {
+        "_"
+    } else if is_share(50, &filled, |token| groups::pairs(token.value).is_some()) {
         "pairs"
     } else if known != Some("service")
         && most(&|it| ids::id_within(it).is_some())
@@ -89,7 +91,7 @@ fn column(lines: &[CutLine<'_>], at: usize, before: &Layout, times: &TimestampPa
         if has("id") { "_" } else { "id" }
     } else if !has("client.address") && known == Some("logger") && most(&is_address) {
         "client.address"
-    } else if let Some(known) = known {
+    } else if let Some(known) = known.filter(|name| !is_named_later(lines, at, name)) {
         known
     } else if filled.is_empty()
         || most(&|it| it.len() == 1 || groups::is_ids(it))

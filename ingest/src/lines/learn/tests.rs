@@ -55,6 +55,49 @@ fn what_all_lines_have_before_one_separator_is_their_head() {
 }
 
 #[test]
+fn a_head_has_the_rest_of_its_brackets_and_the_module_behind_its_level() {
+    for template in [
+        "[ 2026-12-01 10:00:#.5451 6034/7f36c8 core/Main.cpp:# ]: not sent",
+        "ERROR 2026-12-01 10:00:#,874 log 82080 134235174204992 not sent",
+        "[2026-12-01 10:00:#,762] ERROR in app: not sent",
+    ] {
+        assert_eq!(logs(&lines(template))[0].message().unwrap(), "not sent", "{template}");
+    }
+}
+
+#[test]
+fn a_time_in_brackets_may_end_a_head() {
+    let all = logs(&lines("[INFO] - 127.0.0.1 - [2026-12-01 10:00:#] started"));
+    assert_eq!(shown(&all[0]), "2026-12-01T10:00:10Z info - started");
+}
+
+#[test]
+fn a_code_and_the_label_of_an_id_are_no_loggers() {
+    for message in ["AH00169: caught SIGTERM", "START RequestId: 543e5f41 Version: 7"] {
+        let all = logs(&lines(&format!("[2026-12-01 10:00:#] [core:notice] [pid 1] {message}")));
+        assert_eq!(all[0].message().unwrap(), message);
+    }
+}
+
+#[test]
+fn a_line_that_fits_a_layout_is_no_part_of_the_record_before_it() {
+    let body = lines("[GIN-debug] [WARNING] slow") + &lines("2026-12-01T10:00:#Z started");
+    assert_eq!(logs(&body).len(), 24);
+}
+
+#[test]
+fn a_sentence_keeps_the_pairs_that_it_ends_with() {
+    let all = logs(&lines("2026-12-01T10:00:#Z INFO listening on port=80 fd=#"));
+    assert_eq!(all[0].message().unwrap(), "listening on port=80 fd=10");
+}
+
+#[test]
+fn a_banner_has_the_time_of_the_first_record_behind_it() {
+    let all = logs(&format!("Version: 1.17\n{}", lines("2026-12-01T10:00:#Z INFO started")));
+    assert_eq!((all.len(), all[0].common.time), (13, all[1].common.time));
+}
+
+#[test]
 fn a_column_gets_its_role_by_its_words_and_its_values() {
     for (template, expected) in [
         (

@@ -64,6 +64,7 @@ pub(crate) fn read(
         places: HashMap::default(),
         waiting: VecDeque::new(),
         first_waiting: 0,
+        last_time: None,
         carried: Inputs::default(),
         has_breaks: OnceCell::new(),
     };
@@ -95,6 +96,8 @@ pub(crate) struct InputReader<'r, 'd, 't> {
     waiting: VecDeque<Record<'t>>,
     /// The number of the first of them.
     first_waiting: usize,
+    /// The time of the last record that had one. The texts before the first wait for it.
+    last_time: Option<UnixNanos>,
     /// The lines that objects of the input carry.
     pub(crate) carried: Inputs<'t>,
     /// Whether lines in Docker's file end with a line break of their own.
@@ -271,8 +274,17 @@ impl<'t> InputReader<'_, '_, 't> {
         record.source = self.key_among_requests(source);
         self.sources[source].record = Some(self.first_waiting + self.waiting.len());
         self.sources[source].has_text |= !record.is_empty_line();
+        match (record.entry.stamp(), self.last_time) {
+            (Some(time), None) => self.waiting.iter_mut().for_each(|it| it.take_time_near(time)),
+            (None, Some(time)) => record.take_time_near(time),
+            _ => {}
+        }
+        self.last_time = record.entry.stamp().or(self.last_time);
         self.waiting.push_back(record);
-        while self.waiting[0].open.is_none() || self.waiting.len() > OPEN_MAX {
+        while self.waiting.len() > OPEN_MAX
+            || self.waiting[0].open.is_none()
+                && (self.last_time.is_some() || self.waiting[0].is_object)
+        {
             let Some(record) = self.waiting.pop_front() else { break };
             self.first_waiting += 1;
             self.request.append(self.input, record);

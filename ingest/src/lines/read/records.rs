@@ -128,6 +128,14 @@ impl<'t> Record<'t> {
         self.earlier = Some(Box::new(earlier));
     }
 
+    /// Gives a text the time of a record beside it, which is closer than that of an import.
+    pub(crate) fn take_time_near(&mut self, time: UnixNanos) {
+        if !self.is_object {
+            self.entry.time = Some(time);
+            self.entry.grounds.time = Evidence::Guess;
+        }
+    }
+
     /// Whether it has only the further lines of a record of an earlier request.
     fn is_rest(&self) -> bool {
         self.earlier.is_some() && self.merged.is_none()
