@@ -12,7 +12,11 @@ use crate::search::START;
 const ROWS: [(&str, &str, Convention); 37] = [
     ("`method`", "the method of an HTTP request", table::METHOD),
     ("`path`", "its path, up to `?`", table::PATH),
-    ("`route`", "the template of its path", table::ROUTE),
+    (
+        "`route`",
+        "the template of its path, or else the path of an access line with `{id}` for each id",
+        table::ROUTE,
+    ),
     ("`url`", "its whole URL", table::URL),
     (
         "`status`",

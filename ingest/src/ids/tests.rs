@@ -27,6 +27,18 @@ fn shown(ids: &RecordIds) -> (Option<String>, Option<String>, Vec<String>) {
 }
 
 #[test]
+fn a_long_value_behind_the_words_request_id_is_one() {
+    for (text, expected) in [
+        (r#"Request id "0HMRJ6JNN2QAK:00000011": failed"#, &["0HMRJ6JNN2QAK:00000011"][..]),
+        ("paid (Request ID: 7f3a9c1e22)", &["7f3a9c1e22"]),
+        ("merged pull request id: 4711", &[]),
+        ("request id: unavailable", &[]),
+    ] {
+        assert_eq!(shown(&in_text(text)).2, expected, "{text}");
+    }
+}
+
+#[test]
 fn request_ids_are_found_under_every_spelling_of_their_keys() {
     let keys = [
         "request_id",

@@ -38,6 +38,9 @@ impl TextPatterns {
         let (sign, blanks) = ("(?:=>?|:|(?u:[：＝]))", r"(?:\s|(?u:\x{3000}))*");
         let open = r"(?:\[|(?u:[【「“]))?";
         let between = format!(r"{quote}{blanks}{sign}{blanks}{quote}{open}{quote}");
+        // Kestrel writes `Request id "0HMRJ6JNN2QAK:00000011"`. A pull request has a short number.
+        let is_listed = keys.contains(&key_pattern("request_id"));
+        let in_words = if is_listed { r"request\x20id" } else { r"a\bb" };
         let pattern = format!(
             r#"(?:\b(?:{listed})|(?-i:(?u:请求|請求|リクエスト|요청))\x20?id)
             (?P<between>{between})(?P<request>[a-z0-9][a-z0-9_.:+/=@~-]*)
@@ -45,6 +48,7 @@ impl TextPatterns {
             |(?:x-b3-|(?P<decimal_trace>dd[._]|x-datadog-)|otel[._])?trace[-_.]?id{between}(?P<trace>[0-9]{{33,39}}|[0-9a-f]{{32}}|[0-9a-f]{{16}}|{UUID}|[0-9]{{15,20}})\b
             |(?:x-b3-|(?P<decimal_span>dd[._])|otel[._])?span[-_.]?id{between}(?P<span>[0-9a-f]{{16}}|[0-9]{{15,20}})\b
             |(?P<traceparent>[0-9a-f]{{2}}-[0-9a-f]{{32}}-[0-9a-f]{{16}}-[0-9a-f]{{2}})\b
+            |{in_words}(?:{between}|\x20")(?P<spelled>[a-z0-9]{{10,}}(?:[:_-][a-z0-9]+)*)\b
             |x-amzn-trace-id{between}(?P<amzn>[0-9a-z=;-]+)
             |uber-trace-id{between}(?P<jaeger>[0-9a-f]{{1,32}}:[0-9a-f]{{1,16}}:[0-9a-f]+:[0-9a-f]+)
             |(?-i:TID):\x20?(?P<skywalking>[0-9a-f][0-9a-f.-]{{15,}})
@@ -209,6 +213,8 @@ fn is_name(word: &str) -> bool {
 fn take(captures: &Captures<'_>, found: &mut FoundIds) {
     let group = |name: &str| captures.name(name).map(|found| found.as_str());
     if let Some(value) = group("req") {
+        found.request(IdSource::Text, UNLISTED, value);
+    } else if let Some(value) = group("spelled").filter(|it| it.contains(char::is_numeric)) {
         found.request(IdSource::Text, UNLISTED, value);
     } else if let Some(id) = trace_in(captures) {
         found.trace(IdSource::Text, id);

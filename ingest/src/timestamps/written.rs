@@ -62,8 +62,7 @@ fn digits_first(scan: &mut Scan<'_>) -> Option<Written> {
         (4, b'-' | b'/' | b'.' | b' ') => year_first(scan),
         (8, _) => {
             let date = compact_date(scan)?;
-            let _ =
-                matches!(scan.peek(), Some(b'T' | b't' | b' ' | b'-' | b'_')).then(|| scan.at += 1);
+            scan.at += usize::from(scan.peek().is_some_and(|it| b"Tt \t-_".contains(&it)));
             with_clock(scan, date)
         }
         (14, _) => {

@@ -510,8 +510,11 @@ impl<'t> Scanner<'t, '_> {
         if word == "in" && self.head.is_complete() && self.at == self.head.level_at.1 + 1 {
             return self.module();
         }
-        let begins_message = || severity_of_word(name).is_some() || groups::is_message_code(name);
-        if self.head.level.is_some() && has_colon && begins_message() {
+        if self.head.level.is_some() && has_colon && groups::is_message_code(name) {
+            self.commit();
+            return false;
+        }
+        if self.head.level.is_some() && has_colon && severity_of_word(name).is_some() {
             return false;
         }
         if self.head.level.is_none()

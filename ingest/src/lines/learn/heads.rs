@@ -151,13 +151,14 @@ impl<'t> Starts<'t> {
         starts
     }
 
-    /// Whether its records begin with a time, or with a level and a logger.
+    /// Whether its records begin with a time, a level in brackets, or a level and a logger.
     fn has_heads(&self) -> bool {
         let are_most = |records: usize| self.plain <= LINES_PER_RECORD_MAX * records;
         let has_logger = |group: &&Group<'_>| {
             let is_value = |token: &&Token<'_>| !matches!(token.part, Part::Text(_));
             let values = Vec::from_iter(group[0].tokens.iter().filter(is_value).map(|it| &it.part));
             matches!(values[..], [Part::Level, Part::Column { .. }, ..])
+                || matches!(values[..], [Part::Level]) && group[0].line.starts_with('[')
         };
         let with_logger = self.groups.iter().filter(has_logger).map(Vec::len).sum();
         self.timed >= TIMED_LINES_SURE

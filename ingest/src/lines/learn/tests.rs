@@ -83,6 +83,12 @@ fn a_code_and_the_label_of_an_id_are_no_loggers() {
 fn a_line_that_fits_a_layout_is_no_part_of_the_record_before_it() {
     let body = lines("[GIN-debug] [WARNING] slow") + &lines("2026-12-01T10:00:#Z started");
     assert_eq!(logs(&body).len(), 24);
+    assert_eq!(logs(&(lines("2026-12-01T10:00:#Z started") + "[GIN] [WARNING] slow")).len(), 13);
+}
+
+#[test]
+fn plain_lines_continue_a_record_that_begins_with_a_level_in_brackets() {
+    assert_eq!(logs(&lines("[debug] QUERY OK db=#ms\nSELECT id FROM carts")).len(), 12);
 }
 
 #[test]

@@ -274,8 +274,11 @@ pub(crate) fn is_own(line: &str, head: Option<&Head<'_>>, first: &str) -> bool {
             || !line.starts_with(word)
     };
     // A level further right is a cell of a table, or a word of a sentence.
-    let head =
-        head.filter(|it| it.is_of_layout || it.shape.tokens().first() == Some(&Token::Level));
+    let head = head.filter(|head| match head.shape.tokens() {
+        [Token::Level, ..] => true,
+        [Token::Group, Token::Level, ..] if line.starts_with('[') => true,
+        _ => head.is_of_layout,
+    });
     head.and_then(|head| head.level.as_ref()).is_some_and(|level| is_level(&level.text))
         || LAMBDA.iter().any(|begin| line.starts_with(begin))
         || line.starts_with("panic: ")

@@ -87,7 +87,7 @@ fn found_words(log: &Log, of_file: &Log) -> BTreeSet<String> {
 }
 
 impl Reading {
-    fn of(log: &Log, of_file: &Log, way: &Way, is_only: bool) -> Reading {
+    fn of(log: &Log, of_file: &Log, way: &Way, takes_stamp: bool) -> Reading {
         let common = &log.common;
         let keys =
             of_file.common.attributes.iter().map(|(key, _)| key).filter(|it| *it != ORIGINAL_KEY);
@@ -95,8 +95,7 @@ impl Reading {
         let has_envelope = way.name.starts_with("Alloy") && of_file.app_line.is_some();
         let line = if has_envelope { of_file.line() } else { log.line() }.unwrap_or_default();
         let field = |key: &String| attribute(log, key).map(|it| it.trim_end().to_owned());
-        // One line cannot show a backlog, so the time of a protocol counts.
-        let has_time = of_file.common.original_time.is_none() && (way.is_live || !is_only);
+        let has_time = of_file.common.original_time.is_none() && (way.is_live || !takes_stamp);
         Reading {
             line: Vec::from_iter(line.lines().filter(|it| !it.trim().is_empty())).join("\n"),
             message: of_file.body.is_some().then(|| ShownMessage::of(log, of_file)),
@@ -179,10 +178,13 @@ impl File {
         // Each message is kept, also the header of a table.
         let is_of_file = |line: &str| self.logs.iter().any(|log| log.line().unwrap() == line);
         found.retain(|log| !self.has_header || is_of_file(&log.line().unwrap()));
-        let mut pairs = found.iter().zip(&self.logs);
-        let difference = pairs.find_map(|(log, of_file)| {
-            let found = Reading::of(log, of_file, way, self.logs.len() == 1);
-            let expected = Reading::of(of_file, of_file, way, self.logs.len() == 1);
+        let banner = self.logs.iter().take_while(|log| log.message() == log.line()).count();
+        let mut pairs = found.iter().zip(&self.logs).enumerate();
+        let difference = pairs.find_map(|(at, (log, of_file))| {
+            // One line cannot show a backlog, and a banner has no time. That of a protocol counts.
+            let takes_stamp = self.logs.len() == 1 || at < banner;
+            let found = Reading::of(log, of_file, way, takes_stamp);
+            let expected = Reading::of(of_file, of_file, way, takes_stamp);
             (found != expected).then(|| format!("{found:?}\n    in place of {expected:?}"))
         });
         let count = || format!("{} records in place of {}", found.len(), self.logs.len());
