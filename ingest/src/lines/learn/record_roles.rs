@@ -82,7 +82,7 @@ fn time_column<'t>(
     let time = |text: &str| times.of_text(text.trim_matches('"')).filter(|time| *time >= FROM);
     let has_times = |column: &&Column| column.has_share(90, |text| time(text).is_some());
     let is_named = |column: &&Column| {
-        let names = [&TIME_WORDS[..], &["generated", "logged", "event"]].concat();
+        let names = [&TIME_WORDS[..], &["generated", "logged", "event", "in"]].concat();
         column.words.is(&TIME_WORDS) && column.words.count_others(&names) == 0
     };
 
@@ -111,9 +111,11 @@ fn time_column<'t>(
         table.columns.iter().filter(|it| 2 * it.values.len() >= table.rows.len()).filter(has_times),
     );
     let is_own = |column: &&Column| !column.words.is_nested() || column.values.len() >= VALUES_MIN;
-    if let Some(named) =
-        all.iter().copied().filter(is_named).filter(is_own).min_by_key(|it| it.key.len())
-    {
+    let rank = |column: &&Column| {
+        let is_whole = |text: &str| time(text).is_some_and(|it| it.0.is_multiple_of(1_000_000_000));
+        (column.has_share(90, is_whole), column.key.len())
+    };
+    if let Some(named) = all.iter().copied().filter(is_named).filter(is_own).min_by_key(rank) {
         return Some(named);
     }
 

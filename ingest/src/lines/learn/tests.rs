@@ -73,10 +73,12 @@ fn a_time_in_brackets_may_end_a_head() {
 
 #[test]
 fn a_code_and_the_label_of_an_id_are_no_loggers() {
-    for message in ["AH00169: caught SIGTERM", "START RequestId: 543e5f41 Version: 7"] {
-        let all = logs(&lines(&format!("[2026-12-01 10:00:#] [core:notice] [pid 1] {message}")));
-        assert_eq!(all[0].message().unwrap(), message);
-    }
+    let all = logs(&lines("[2026-12-01 10:00:#] [core:notice] [pid 1] AH00169: caught SIGTERM"));
+    assert_eq!(all[0].message().unwrap(), "AH00169: caught SIGTERM");
+
+    let calls =
+        "2026-12-01T10:00:#Z START RequestId: % up\n2026-12-01T10:00:#Z END RequestId: % down";
+    assert!(logs(&lines(calls))[0].message().unwrap().starts_with("START RequestId: "));
 }
 
 #[test]
@@ -132,6 +134,12 @@ fn a_record_is_read_within_what_most_lines_have_around_it() {
     ] {
         assert_eq!(shown(&logs(&lines(template))[0]), "2026-12-01T10:00:10Z error - declined");
     }
+}
+
+#[test]
+fn of_two_times_the_finer_counts() {
+    let line = r#"{"TimeUTC":"2026-12-01 10:00:#","timestampInMs":17961192#250,"message":"up"}"#;
+    assert_eq!(shown(&logs(&lines(line))[0]), "2026-12-01T10:00:10.25Z - - up");
 }
 
 #[test]
