@@ -326,7 +326,12 @@ pub fn is_attribute(name: &str) -> bool {
     let is_variant = |short: &str| short != name && short.eq_ignore_ascii_case(name);
     !OF_RECORD.iter().chain(&OF_PROCESS).any(|(short, _)| is_variant(short))
         && matches!(target(name), Target::Fields(fields)
-            if matches!(fields.as_slice(), [Field::Anywhere(_)] | [Field::Anywhere(_), _, _]))
+        if matches!(
+            fields.as_slice(),
+            [Field::Anywhere(_)]
+                | [Field::Anywhere(_), Field::Derived(_)]
+                | [Field::Anywhere(_), _, _]
+        ))
 }
 
 /// The fields of scopes, events and links that are not attributes.
