@@ -204,10 +204,11 @@ impl File {
 type WayFilter = fn(&Way) -> bool;
 
 /// The public files that some ways read otherwise, with the reason.
-const EXCEPTIONS: [(&str, WayFilter); 5] = [
+const EXCEPTIONS: [(&str, WayFilter); 6] = [
     // A line without a time gets the whole second of its envelope.
     ("logfile_mixed_json2.json", |way| way.name == "Docker's fluentd driver"),
     ("logfile_invalid_json2.json", |way| way.name == "Docker's fluentd driver"),
+    ("logfile_mysql_gen.0", |way| way.name == "Docker's fluentd driver"),
     // A clock behind a number is too weak to overrule the time of a protocol.
     ("logfile_strace_log.2", |way| !way.is_live),
     // One line cannot show a backlog. Its time is not that of the record, so its message keeps it.
