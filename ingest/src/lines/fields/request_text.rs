@@ -63,7 +63,8 @@ pub(crate) struct RequestText<'t> {
 impl<'t> RequestText<'t> {
     pub(crate) fn find(message: &'t str) -> RequestText<'t> {
         let message = &message[..message.floor_char_boundary(SEARCHED_BYTES_MAX)];
-        if !SIGNS.is_match(message) {
+        let has_value = message.bytes().any(|byte| byte.is_ascii_digit() || byte == b'/');
+        if !has_value || !SIGNS.is_match(message) {
             return RequestText::default();
         }
         let words = words(message);
