@@ -104,9 +104,14 @@ pub(super) fn of_head(group: &[CutLine<'_>], times: &TimestampParser<'_>) -> Opt
                 && inner.level_at.1 > 3
                 && !rest[..inner.level_at.1].contains(char::is_lowercase)
     };
-    // A tool gives each line the same level, whatever it says.
+    // A tool gives each line the same level, whatever it says. A logger may only repeat its own.
     let levels = group.iter().flat_map(|line| &line.tokens).filter(|it| it.part == Part::Level);
-    let is_of_tool = group[0].has(&Part::Time) && count_distinct(levels.map(|it| it.value)) <= 1;
+    let levels = Vec::from_iter(levels.map(|it| it.value));
+    let says_more = |line: &CutLine<'_>| {
+        has_head(line) && levels.first().is_none_or(|it| !line.rest().trim_start().starts_with(it))
+    };
+    let is_of_tool =
+        group[0].has(&Part::Time) && count_distinct(&levels) <= 1 && group.iter().any(says_more);
     let lines_min = if has_level { LEVELLED_LINES_MIN } else { 2 };
     let mut layout = (group.len() >= lines_min && is_of_tool && is_share(30, group, has_head))
         .then(|| naming::layout_of(group, times))?;

@@ -137,6 +137,11 @@ fn a_record_is_read_within_what_most_lines_have_around_it() {
 }
 
 #[test]
+fn a_head_whose_level_the_messages_repeat_is_no_prefix() {
+    assert_eq!(learned(&lines("2026-12-01 10:00:# INFO INFO keystone up")).format.prefix, None);
+}
+
+#[test]
 fn of_two_times_the_finer_counts() {
     let line = r#"{"TimeUTC":"2026-12-01 10:00:#","timestampInMs":17961192#250,"message":"up"}"#;
     assert_eq!(shown(&logs(&lines(line))[0]), "2026-12-01T10:00:10.25Z - - up");
