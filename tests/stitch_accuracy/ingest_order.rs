@@ -75,22 +75,22 @@ fn canonical(journey: Option<Journey>) -> String {
         node.span.iter_mut().for_each(|span| span.common.record_id = RecordId(0));
         for log in &mut node.logs {
             forget_number(&mut log.record);
-            forget_settled_message(&mut log.record);
+            forget_layout(&mut log.record);
         }
         node.logs.sort_by_cached_key(|log| (log.record.common().time, format!("{log:?}")));
     }
     format!("{journey:#?}")
 }
 
-/// The other lines of a request decide whether pairs behind a level are a message or the fields of
-/// a record (`has_sentences` in ingest). The line and its attributes are the same in both cases.
-fn forget_settled_message(record: &mut Record) {
+/// Each batch here learns a layout of its own, which decides where the head of a plain line ends.
+/// The line, its time, its level, its ids and its place in the tree must not depend on that.
+fn forget_layout(record: &mut Record) {
     let Record::Log(log) = record else { return };
-    let has_only_pairs = |(key, line): &(String, Value)| {
-        key == ORIGINAL_KEY && line.text().contains(" INFO at=info ")
-    };
-    if log.common.attributes.iter().any(has_only_pairs) {
-        log.body = None;
+    let is_plain_line =
+        |(key, line): &(String, Value)| key == ORIGINAL_KEY && line.text().contains(" INFO ");
+    if log.common.attributes.iter().any(is_plain_line) {
+        log.common.attributes.retain(is_plain_line);
+        (log.body, log.message_place) = (None, None);
     }
 }
 
