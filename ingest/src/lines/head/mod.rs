@@ -506,8 +506,7 @@ impl<'t> Scanner<'t, '_> {
             return false;
         }
         let has_colon = word.len() > name.len();
-        // `ERROR in app: ` of Flask
-        if word == "in" && self.head.is_complete() && self.at == self.head.level_at.1 + 1 {
+        if word == "in" && self.is_behind_level_of_flask() {
             return self.module();
         }
         if self.head.level.is_some() && has_colon && groups::is_message_code(name) {
@@ -564,6 +563,12 @@ impl<'t> Scanner<'t, '_> {
             self.commit();
         }
         is_logger && (is_column || after.starts_with(" [") || is_place)
+    }
+
+    /// Flask writes `[TIME] LEVEL in MODULE: ` (`default_handler` in flask/logging.py).
+    fn is_behind_level_of_flask(&self) -> bool {
+        let (start, end) = self.head.level_at;
+        self.head.is_complete() && self.at == end + 1 && self.text[..start].ends_with("] ")
     }
 
     /// Takes the name behind `in `, if a colon ends it. The message follows.

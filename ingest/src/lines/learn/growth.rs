@@ -19,7 +19,7 @@ enum Step {
     Separator,
     /// The rest of the brackets in which the head ends.
     Closing,
-    /// A word and two long numbers, as Django's manual has the module, the process and the thread.
+    /// `views 8208 13423517`: the module, the process and the thread, as in Django's manual.
     NameAndThread,
     /// A time in brackets.
     Time,

@@ -66,6 +66,12 @@ fn a_head_has_the_rest_of_its_brackets_and_the_module_behind_its_level() {
 }
 
 #[test]
+fn a_message_may_begin_with_the_word_in() {
+    let all = logs(&lines("2026-12-01 10:00:# INFO in transit: a\n2026-12-01 10:00:# INFO paid"));
+    assert_eq!(all[0].message().unwrap(), "in transit: a");
+}
+
+#[test]
 fn a_time_in_brackets_may_end_a_head() {
     let all = logs(&lines("[INFO] - 127.0.0.1 - [2026-12-01 10:00:#] started"));
     assert_eq!(shown(&all[0]), "2026-12-01T10:00:10Z info - started");
