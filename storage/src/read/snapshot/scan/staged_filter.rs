@@ -35,7 +35,8 @@ pub(crate) type Take<'a> = dyn FnMut(&RecordsView<'_>, &[u32], &[u32]) + 'a;
 pub(crate) struct FilterSteps<'a> {
     /// Filters with a separate step, the cheapest first.
     alone: Vec<FilterStep<'a>>,
-    /// Negated filters are evaluated together, last, because they are rarely selective.
+    /// Negated filters are evaluated together, last, because they are rarely selective. One that
+    /// the index limits to few rows reads only those.
     last: Vec<&'a Predicate>,
     /// But those that search whole lines first ask the index and the bodies.
     unwanted_texts: Vec<&'a Predicate>,
@@ -70,6 +71,8 @@ impl LazyPattern {
 /// What a scan knows of the filters with a separate step in one shard.
 pub(crate) struct ShardFilters {
     alone: Vec<ShardFilter>,
+    /// For each negated filter: the rows that it may drop, by the index.
+    negated: Vec<OnceCell<RowRanges>>,
     unwanted_texts: OnceCell<UnwantedTexts>,
 }
 
@@ -122,7 +125,11 @@ impl<'a> FilterSteps<'a> {
     pub(super) fn in_shard(&self, decided: &[bool]) -> ShardFilters {
         let is_decided = (0..self.alone.len()).map(|at| decided.get(at) == Some(&true));
         let filter = |is_decided| ShardFilter { is_decided, of_bodies: OnceCell::new() };
-        ShardFilters { alone: is_decided.map(filter).collect(), unwanted_texts: OnceCell::new() }
+        ShardFilters {
+            alone: is_decided.map(filter).collect(),
+            negated: vec![OnceCell::new(); self.last.len()],
+            unwanted_texts: OnceCell::new(),
+        }
     }
 
     /// Passes on which of some rows match, with these columns. False if the query was cancelled.
@@ -134,7 +141,7 @@ impl<'a> FilterSteps<'a> {
         cancelled: &dyn Fn() -> bool,
         take: &mut Take<'_>,
     ) -> Result<bool, ShardError> {
-        let (mut rows, mut together) = (rows, self.last.clone());
+        let (mut rows, mut together) = (rows, Vec::<&Predicate>::new());
         let around = reader.rows_around(&rows);
         let keeps_pages = self.rows_read.fetch_add(around, Relaxed) + around < KEPT_ROWS;
         let read = if keeps_pages { ShardReader::read } else { ShardReader::read_once };
@@ -167,6 +174,20 @@ impl<'a> FilterSteps<'a> {
                 is_unselective.store(true, Relaxed);
             }
             rows = left;
+        }
+        for (&filter, suspects) in self.last.iter().zip(&filters.negated) {
+            let (Predicate::Not(inner), true) = (filter, rows.len() > SCANNED_ROWS_MAX) else {
+                together.push(filter);
+                continue;
+            };
+            let tested = rows.and(suspects.get_or_init(|| reader.among_all(reader.narrow(inner))));
+            if tested.len() * LEFT_OF > rows.len() {
+                together.push(filter);
+                continue;
+            }
+            let dropped = left_by(&reader.known(inner), None, (reader, read), &tested, cancelled)?;
+            let Some(dropped) = dropped else { return Ok(false) };
+            rows = rows.without(&dropped);
         }
         if !self.unwanted_texts.is_empty() && !rows.is_empty() {
             let of_shard = || UnwantedTexts::of(reader, &self.unwanted_texts);
