@@ -152,6 +152,16 @@ fn without_spans_the_service_that_wrote_first_is_above() {
 }
 
 #[test]
+fn without_spans_services_that_begin_at_once_stand_side_by_side() {
+    let mut shop = Shop::default();
+    for (service, ms) in [("gateway", 0), ("users", 0), ("users", 2_000)] {
+        shop.log(service, ms, "").request("r-7f3a9c1e");
+    }
+    let journey = shop.journey("r-7f3a9c1e");
+    assert_eq!(Vec::from_iter(journey.nodes.iter().map(|node| node.depth)), [0, 0]);
+}
+
+#[test]
 fn one_late_line_does_not_move_the_other_calls_of_a_service() {
     let mut shop = Shop::default();
     let unsaid = SpanKind::default();

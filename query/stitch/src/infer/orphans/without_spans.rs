@@ -3,6 +3,7 @@
 //! The process that wrote first received the request. Another process goes under the one that was
 //! at work for the whole time of its own records; of several, under the innermost. If there is
 //! none, but the first process was still at work when it began, it goes under the first one.
+//! Processes that begin at the same time stand side by side: their clocks do not tell who called.
 
 use std::cmp::Reverse;
 
@@ -15,7 +16,7 @@ use crate::tree::Tree;
 
 /// Adds a node for each process.
 pub(super) fn add_processes(tree: &mut Tree, mut orphans: Vec<Orphan>) {
-    // Callers come before their callees: they begin earlier, or last longer.
+    // Callers come before their callees.
     orphans.sort_by_key(|orphan| {
         let (service, process) = (orphan.service.clone(), orphan.process.clone());
         (orphan.interval.start, Reverse(orphan.length_ns()), service, process)
@@ -39,9 +40,8 @@ fn caller_of(
     subject: &str,
 ) -> (Option<usize>, Inference) {
     let length_ns = |interval: &Interval| interval.end.since(interval.start);
-    let contains = |(other, _): &&(Interval, usize)| {
-        interval.end <= other.end && length_ns(other) > length_ns(&interval)
-    };
+    let contains =
+        |(other, _): &&(Interval, usize)| other.start < interval.start && interval.end <= other.end;
     let innermost = earlier.iter().filter(contains).min_by_key(|(other, _)| length_ns(other));
     let service_of = |node: usize| &tree.nodes[node].service;
     if let Some(&(_, node)) = innermost {
@@ -50,7 +50,7 @@ fn caller_of(
         return (Some(node), Inference::placed(subject, &because, 0.7));
     }
     match earlier.first() {
-        Some(&(first, node)) if interval.start <= first.end => {
+        Some(&(first, node)) if first.start < interval.start && interval.start <= first.end => {
             let service = service_of(node);
             let because = format!("{service} logged first and was still running when it began");
             (Some(node), Inference::placed(subject, &because, 0.6))
