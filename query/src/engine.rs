@@ -17,6 +17,7 @@ mod journeys;
 mod memory;
 mod metrics;
 mod pages;
+mod parts;
 mod probes;
 mod report;
 mod requests;

@@ -178,6 +178,15 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         ("charge deadlock", 1),
         ("level:info deadlock", 0),
         ("level:error deadlock -charge", 0),
+        ("failed", 1),
+        ("service:shop failed", 1),
+        ("service:shop level:error -deadlock", 0),
+        ("service:shop -deadlock", 0),
+        ("service:shop -charge", 0),
+        ("service:shop -level:error", 0),
+        ("service:shop -timeout", 1),
+        ("card", 1),
+        (&format!("id:{ID} card"), 1),
         (&format!("level:error id:{ID} \"no card for ann\""), 1),
         ("level:warn full", 1),
         ("level:warn bounced", 1),
@@ -185,13 +194,23 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         ("level:error", 2),
     ] {
         assert_eq!(server.search(query).len(), count, "{query}");
+        let counted = server.cli(&["grep", "-c", "--since", "2026-01-01", "--", query]);
+        assert_eq!(counted.stdout, format!("{count}\n").as_bytes(), "{query}");
     }
+    let body = |query| server.search(query)[0]["body"].as_str().unwrap().to_owned();
+    assert!(body("charge").ends_with("failed\n\tat a.b(C.java:1)\nCaused by: a.Gone: deadlock"));
+    assert_eq!(body("service:api level:error"), "no card for ann");
     let groups = ["service:shop", "charge", "deadlock"].map(|query| {
         let errors = server.get("/api/v1/errors", &[("q", query)]).expect(200);
         (errors["total"].clone(), errors["groups"][0]["id"].clone())
     });
     assert_eq!(groups, [(); 3].map(|()| (json!(1), groups[0].1.clone())));
 
+    server.flush();
+    for query in ["service:shop -level:error", "service:shop level:error -deadlock"] {
+        server.cli(&["delete", "--query", query, "--yes"]);
+        assert_eq!(server.search("failed").len(), 1, "{query}");
+    }
     stdout_of(&server.cli(&["delete", "job-4711-7f3a", "--yes"]));
     assert_eq!(server.search("service:job"), [] as [Value; 0]);
     for query in ["deadlock", "level:warn", "service:api level:error"] {

@@ -15,6 +15,7 @@ use needle_storage::{
 
 use super::memory::{Held, QueryMemory};
 use super::report::{Report, TimeRange};
+use crate::error::QueryError;
 use crate::journey::late_ids::{self, LateIdKey};
 use crate::journey::neighbors::{Learned, NeighborCache, NeighborReader};
 use crate::journey::{self, bulk};
@@ -24,7 +25,7 @@ use crate::rollups::reader::Visit;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
 use crate::search::warnings::NEWEST_SHARDS;
-use crate::search::whole_records::{FoundParts, add_continuations};
+use crate::search::whole_records::{FoundParts, add_continuations, not, surplus_parts};
 use crate::search::{self, warnings};
 use crate::services::requests::Resolved;
 use crate::stitch::{JourneyLimit, RecordVisitor};
@@ -178,9 +179,15 @@ impl QueryContext {
         &self,
         query: &Query,
         predicate: &mut Predicate,
-    ) -> Result<(), ReadError> {
+        range: TimeRange,
+    ) -> Result<(), QueryError> {
         add_carried_words(query.translated_text(), predicate, &self.snapshot, &self.cancelled())?;
+        let unwanted =
+            [surplus_parts(predicate, self.found_parts), self.excluded_parts(predicate, range)?];
         add_continuations(predicate, self.found_parts);
+        for parts in unwanted.into_iter().flatten() {
+            *predicate = Predicate::And(vec![predicate.clone(), not(parts)]);
+        }
         Ok(())
     }
 

@@ -49,11 +49,12 @@ impl Selection {
 
     fn stored_page(&self, request: &SearchRequest) -> Result<SearchAnswer, QueryError> {
         let wanted = search::plan(request, self.filter.clone())?;
-        let found = self.context.until_deadline().search(&wanted, &self.context.cancelled())?;
+        let mut found = self.context.until_deadline().search(&wanted, &self.context.cancelled())?;
         // Another node may have stopped at the cursor.
         if found.coverage.covered.is_some_and(|covered| !wanted.advances_with(covered)) {
             return Err(QueryError::TimedOut);
         }
+        self.context.add_later_lines(&self.filter, &mut found.records)?;
         Ok(search::answer(found, request.order))
     }
 

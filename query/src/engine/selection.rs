@@ -47,7 +47,7 @@ impl QueryContext {
         let context = self.with_requests(&query, start, end)?;
         context.apply_requests(&mut query.filter);
         let mut filter = query.filter.clone();
-        self.resolve_words(&query, &mut filter)?;
+        self.resolve_words(&query, &mut filter, (start, end))?;
         self.report.add_notes(query.notes.clone());
         Ok(Selection { context, query, filter, start, end })
     }

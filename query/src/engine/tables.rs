@@ -50,7 +50,7 @@ impl QueryContext {
         let context = self.with_requests(query, *start, *end)?;
         let mut filter = query.filter.clone();
         context.apply_requests(&mut filter);
-        self.resolve_words(query, &mut filter)?;
+        self.resolve_words(query, &mut filter, (*start, *end))?;
         let (steps, source) = (&query.steps, self.source());
         let pipeline = Pipeline { filter, steps, start: *start, end: *end, zone: zone.clone() };
         let inputs = Inputs { source: &source, executor: &self.executor, journeys: &context };
@@ -80,7 +80,7 @@ impl QueryContext {
             return Ok(None);
         };
         let (mut filter, cancelled) = (query.filter.clone(), self.cancelled());
-        self.resolve_words(query, &mut filter)?;
+        self.resolve_words(query, &mut filter, (*start, *end))?;
         let reader = Reader::new(&self.snapshot, &cancelled, (*start, *end));
         let Some(series) = requests::series(&reader, &filter, &wanted)? else { return Ok(None) };
         let rows = pipeline.table_of_totals(inputs, series.rows);

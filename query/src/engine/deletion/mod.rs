@@ -135,7 +135,8 @@ fn find_matching(
 ) -> Result<FoundDeletion, QueryError> {
     let Scope { ref query, start, end } = *scope;
     let context = listing.context;
-    let selection = context.select(query, start, end)?;
+    // Any part of a record may be the one that has the words as they are typed.
+    let selection = context.with_later_parts().select(query, start, end)?;
     let of_origin = || context.select(&query.by_origin(), start, end).map(|it| it.filter);
     let filter = match by {
         Some(DeleteBy::Origin) => of_origin()?,

@@ -213,12 +213,11 @@ impl ContinuedErrors {
     }
 }
 
-/// The other parts of the `chosen` records of a service at one time.
-pub(in crate::engine) fn other_parts(
+/// The parts of each record of a service at one time, the first part first.
+pub(in crate::engine) fn parts_at(
     context: &QueryContext,
     (time, service): (UnixNanos, &str),
-    is_chosen: &dyn Fn(RecordId) -> bool,
-) -> Result<Vec<RecordId>, QueryError> {
+) -> Result<Vec<Vec<RecordId>>, QueryError> {
     let (start, end) = (Some(time), Some(time.saturating_add_signed(1)));
     let mut parts = BTreeMap::new();
     let moment = Scope { query: Query::default(), start, end };
@@ -244,8 +243,7 @@ pub(in crate::engine) fn other_parts(
         }
         firsts.push(Some(first));
     }
-    let chosen = records.into_values().filter(|parts| parts.iter().any(|id| is_chosen(*id)));
-    Ok(chosen.flatten().filter(|id| !is_chosen(*id)).collect())
+    Ok(records.into_values().filter(|parts| parts.len() > 1).collect())
 }
 
 /// The parts of one moment for which no later part stands, unless they continue no error.
