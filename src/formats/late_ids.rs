@@ -11,29 +11,25 @@ use needle_web::source_query;
 /// The clock of a stored record may have been ahead by a zone, and other nodes take a change later.
 const MARGIN: Duration = Duration::from_hours(24);
 
-/// Returns the keys of these settings, and adds the new ones to the store.
+/// Returns the keys of these settings, and stores them. A key that they lack is forgotten, because
+/// records no longer carry it.
 pub(super) fn note(
     store: &dyn MetadataStore,
     settings: &IngestSettings,
 ) -> Result<Vec<LateIdKey>, MetadataError> {
     let stated = stated_keys(settings);
-    if stated.is_empty() {
-        return Ok(stated);
-    }
     let kind = DocumentKind::new("id-keys").expect("the name is valid");
     let key = DocumentKey::new(None, kind, "since").expect("the name is valid");
     store.update(&key, |content| {
         let known = content.as_deref().and_then(|it| serde_json::from_slice(it).ok());
-        let mut known: Vec<LateIdKey> = known.unwrap_or_default();
+        let known: Vec<LateIdKey> = known.unwrap_or_default();
         let mut keys = stated.clone();
         for key in &mut keys {
             let is_same = |it: &&LateIdKey| **it == LateIdKey { until: it.until, ..key.clone() };
-            match known.iter().find(is_same) {
-                Some(earlier) => key.until = earlier.until,
-                None => known.push(key.clone()),
-            }
+            key.until = known.iter().find(is_same).map_or(key.until, |earlier| earlier.until);
         }
-        *content = Some(serde_json::to_vec(&known).expect("a key is a plain struct"));
+        *content =
+            (!keys.is_empty()).then(|| serde_json::to_vec(&keys).expect("a key is a plain struct"));
         Ok(keys)
     })
 }
