@@ -38,7 +38,7 @@ pub use body::MayStayOpen;
 pub use format_exchange::FormatExchange;
 pub use formats::{Preview, Previewer, decoder};
 pub use learned_file::{IdTimes, LearnedFile};
-pub use line_formats::{DateOrder, Keys, LineFormat, SourceReport};
+pub use line_formats::{DateOrder, EnvelopeKind, Keys, LineFormat, SourceReport};
 pub use lines::{
     BodyFilter, Charset, CutLine, FileTime, LineCutter, TextDecoder, TextNotice, workload_of,
 };

@@ -174,6 +174,21 @@ fn the_printed_formats_of_a_folder_are_settings_that_give_the_same_records() {
     assert_eq!(ask(&[&export[..], &["--config", text_of(&settings)]].concat()), records);
 }
 
+#[test]
+fn a_batch_of_one_line_has_the_envelope_of_its_source() {
+    let server = Server::start();
+    post(&server, "db     | starting\nproxy  | up\ndb     | ready\n");
+    post(&server, "cache  | warm\n");
+    let record = &server.search("warm")[0];
+    assert_eq!([&record["service"], &record["body"]], ["cache", "warm"]);
+    assert!(stdout_of(&server.cli(&["formats", "shop"])).contains("envelope = \"compose\""));
+
+    let settings = json!({"settings": format!("{FORMAT}envelope = \"none\"\n")});
+    assert_eq!(call(&server, "PUT", "/api/v1/formats", &settings).0, 200);
+    post(&server, "apples  | 12\napples  | 14\n");
+    assert_eq!(server.search("service:shop apples").len(), 2);
+}
+
 /// What a command prints for some lines.
 fn of_lines(arguments: &[&str], lines: &str) -> String {
     let folder = tempfile::tempdir().unwrap();

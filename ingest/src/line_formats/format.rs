@@ -17,6 +17,9 @@ pub struct LineFormat {
     /// The name of the file, or with a `/` its path; `*` stands for any text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// The envelope of its lines, where a line alone may not show it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub envelope: Option<EnvelopeKind>,
     /// The layout of what a tool has put before each line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
@@ -103,6 +106,18 @@ pub struct LineFormat {
     pub finds_requests: Option<bool>,
 }
 
+/// An envelope that looks like the start of a sentence, or like the row of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EnvelopeKind {
+    /// `db  | `
+    Compose,
+    /// `db-0 postgres `
+    Stern,
+    /// Only envelopes that look like nothing else.
+    None,
+}
+
 /// The order of day, month and year.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DateOrder {
@@ -172,6 +187,7 @@ impl LineFormat {
         if self.layouts.is_none() && self.pattern.is_none() {
             fill(&mut self.prefix, &other.prefix);
         }
+        fill(&mut self.envelope, &other.envelope);
         fill(&mut self.layouts, &other.layouts);
         fill(&mut self.joins_plain_lines, &other.joins_plain_lines);
         fill(&mut self.timezone, &other.timezone);

@@ -13,7 +13,7 @@ mod stated;
 mod stored;
 
 pub(crate) use compiled::{CompiledFormat, zone_of};
-pub use format::{DateOrder, Keys, LineFormat};
+pub use format::{DateOrder, EnvelopeKind, Keys, LineFormat};
 pub(crate) use format::{LearnedFormat, SourceName};
 pub(crate) use known::{
     KnownSource, KnownSources, Lookup, ObservedSource, SETTLING_LINES, Seeds, SharedSource,

@@ -3,7 +3,8 @@
 //!
 //! Each function knows one kind. To add one, write it here and name it in [`ENVELOPES`]; the
 //! example beside it is a test. Some kinds look like the start of a sentence or the row of a table,
-//! so each envelope says how sure it is ([`Sign`]), and the other lines of the body decide.
+//! so each envelope says how sure it is ([`Sign`]). Then the format of the source decides, or
+//! without one the other lines of the body.
 
 pub(crate) mod carrier;
 pub(crate) mod opening;
@@ -15,6 +16,7 @@ pub(crate) mod syslog;
 use std::borrow::Cow;
 
 use self::syslog::tag_of;
+use crate::line_formats::EnvelopeKind;
 use crate::lines::fields::Field;
 use crate::lines::fields::entry::Level;
 use crate::lines::fields::evidence::Evidence;
@@ -78,6 +80,16 @@ impl Clock {
 /// The name of the envelope in the files of Kubernetes' container runtimes.
 pub(crate) const CRI: &str = "Kubernetes container file (CRI)";
 pub(crate) const COMPOSE: &str = "Docker Compose";
+const STERN: &str = "stern";
+
+/// What a format calls the envelope with this name, if it can have it.
+pub(crate) fn kind_of(name: &str) -> Option<EnvelopeKind> {
+    match name {
+        COMPOSE => Some(EnvelopeKind::Compose),
+        STERN => Some(EnvelopeKind::Stern),
+        _ => None,
+    }
+}
 
 type Open = for<'t> fn(&'t str, &TimestampParser<'_>) -> Option<Envelope<'t>>;
 
@@ -99,7 +111,7 @@ pub(crate) const ENVELOPES: [(&str, Open, &str); 10] = [
     ("Procfile (foreman)", foreman, "01:12:03 web.1  | hello"),
     ("kubectl logs --prefix, kubetail", kubectl, "[pod/payments-7d9f/app] hello"),
     ("Heroku", heroku, "2026-12-18T01:12:05.223456+00:00 app[web.1]: hello"),
-    ("stern", stern, "payments-7d9f8b-x2x app 2026-12-18T01:12:03.123Z hello"),
+    (STERN, stern, "payments-7d9f8b-x2x app 2026-12-18T01:12:03.123Z hello"),
     ("time of a container runtime", timestamped, "2026-12-18T01:12:03.123456789Z hello"),
 ];
 

@@ -73,6 +73,11 @@ impl SourceReading {
         self.learning.lookup.wants_all && self.has_room(SAMPLE_LINES_MAX)
     }
 
+    /// Whether a line is wanted together with its envelope.
+    pub(crate) fn wants_envelope(&self) -> bool {
+        self.format.parts.envelope.is_none() && self.wants_any_line()
+    }
+
     /// Whether a line that does not fit the format is wanted.
     pub(crate) fn wants_odd_line(&self) -> bool {
         let Lookup { wants_all, wants_odd, .. } = self.learning.lookup;

@@ -3,12 +3,13 @@
 //! The learner looks at *columns*: the keys of objects, the cells of rows, and the words before the
 //! messages of text lines. A column gets a role by the words of its name and by all its values.
 //!
-//! 1. `prefixes` finds what a tool has put before each line.
+//! 1. `envelopes` and `prefixes` find what a tool has put before each line.
 //! 2. `heads` finds the layouts of text lines. `tokens` cuts heads, and `growth` extends them.
 //! 3. `table` reads the sample by these layouts, and sorts its values into columns.
 //! 4. `record_roles`, `request_roles` and `ids` give the columns their roles.
 //! 5. `zones` compares the clocks of the lines with the time at which they were seen.
 
+mod envelopes;
 mod growth;
 mod heads;
 pub(crate) mod ids;
@@ -42,6 +43,7 @@ impl Learner<'_> {
     pub(crate) fn learn(&self, sample: &[SampleLine]) -> LearnedFormat {
         let mut learned = LearnedFormat::default();
         let mut sample = thinned(sample);
+        learned.format.envelope = envelopes::take(&mut sample, self.times);
         sample.extend(self.learn_inner_lines(&sample, &mut learned));
 
         // The parser judges a time by the lines around it, so the texts are slices of one.

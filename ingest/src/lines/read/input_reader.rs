@@ -11,6 +11,7 @@ use super::reader::LineReader;
 use super::records::{FirstLine, Record};
 use crate::decode::DecodeError;
 use crate::lines::envelope::carrier::{Carrier, merged_line};
+use crate::lines::envelope::kind_of;
 use crate::lines::envelope::opening::{self, BARE_SOURCE, Opened};
 use crate::lines::fields::entry::{self, Entry};
 use crate::lines::fields::evidence::Evidence;
@@ -169,6 +170,10 @@ impl<'t> InputReader<'_, '_, 't> {
 
     fn piece(&mut self, piece: Piece<'t>) -> Result<(), DecodeError> {
         let Piece { lines, entry, opened, content } = piece;
+        if self.own.wants_envelope() && kind_of(opened.name).is_some() {
+            let line = &self.input.text[lines.first.start..lines.first.end];
+            self.own.sample_text([&[], &[]], line, true);
+        }
         let reading = self.reading_of(entry.service.as_deref(), None);
         let around = Around { source: self.source(opened.source), lines, entry, opened, reading };
         match content {

@@ -16,7 +16,7 @@ use crate::decode::{DecodeBudget, DecodeError};
 use crate::line_formats::CompiledFormat;
 use crate::lines::envelope::carrier::Carrier;
 use crate::lines::envelope::opening::{self, BARE_SOURCE, EnvelopeVotes, HostClocks, Opened};
-use crate::lines::envelope::{CRI, Envelope, Sign, parts};
+use crate::lines::envelope::{CRI, Envelope, Sign, kind_of, parts};
 use crate::lines::fields::entry::Entry;
 use crate::lines::fields::flatten;
 use crate::lines::fields::json::{NO_OBJECT, Object};
@@ -260,6 +260,13 @@ impl<'t> Splitter<'t> {
         self.envelopes.get_or_init(|| EnvelopeVotes::of(self.text, self.times))
     }
 
+    /// Whether a line has an envelope that is not certain.
+    fn has_envelope(&self, envelope: &Envelope<'_>) -> bool {
+        let own = self.format.parts.envelope;
+        own.is_some() && own == kind_of(envelope.name)
+            || self.format.stated.envelope.is_none() && self.envelopes().accepts(envelope)
+    }
+
     /// The object that begins on a line; it may go on over several. False if there is none.
     fn object(
         &mut self,
@@ -338,8 +345,7 @@ impl<'t> Splitter<'t> {
         let is_of_runtime = message.carrier >= Some(Carrier::Runtime);
         let accepts = |envelope: &Envelope<'t>| {
             (!is_configured || envelope.name == CRI)
-                && (envelope.sign == Sign::Certain
-                    || !is_of_runtime && self.envelopes().accepts(envelope))
+                && (envelope.sign == Sign::Certain || !is_of_runtime && self.has_envelope(envelope))
         };
         let mut entry = self.entry(line);
         let is_syslog = message.kind == Kind::Syslog;
