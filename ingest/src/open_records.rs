@@ -20,6 +20,10 @@ const TEXT_BYTES_MAX: usize = 64 << 10;
 /// Of a longer text, so much of its end is remembered too. Python writes the innermost frames
 /// last.
 const END_BYTES: usize = 24 << 10;
+/// So much of the first line of a record is remembered, for the further lines that repeat its head.
+const HEAD_BYTES_MAX: usize = 320;
+/// A continuation has these attributes of its record.
+const SHARED_KEYS: [&str; 2] = ["logger", "thread.name"];
 /// Of all records that are remembered.
 const BYTES_MAX: usize = 32 << 20;
 
@@ -97,6 +101,12 @@ pub(crate) struct EarlierPart {
     /// The level of its first part; empty without one.
     #[serde(default)]
     pub(crate) level: String,
+    /// The start of its first line.
+    #[serde(default)]
+    pub(crate) head: String,
+    /// The attributes that say who has written it.
+    #[serde(default)]
+    pub(crate) writer: Vec<(String, String)>,
     /// Its only line, if the rest of that has not come.
     #[serde(default)]
     pub(crate) cut_line: Option<String>,
@@ -118,13 +128,20 @@ impl EarlierPart {
         };
         let of_earlier = open.earlier.as_ref().map(|it| &*it.level).filter(|it| !it.is_empty());
         let level = of_earlier.unwrap_or(view.severity(row).level());
-        let line = || match view.record(row) {
-            Record::Log(log) => log.line().map(String::from),
-            Record::Span(_) => None,
+        let line = match view.record(row) {
+            Record::Log(log) => log.line().map(String::from).unwrap_or_default(),
+            Record::Span(_) => String::new(),
         };
         let is_start = open.end.is_cut && (open.earlier.is_none() || open.is_whole);
         let is_one = |line: &String| line.len() <= TEXT_BYTES_MAX && !line.contains('\n');
+        let head = match open.earlier.as_ref().filter(|_| !open.is_whole) {
+            Some(earlier) => earlier.head.clone(),
+            None => line[..line.floor_char_boundary(HEAD_BYTES_MAX)].to_owned(),
+        };
+        let writer = view.attributes(row).filter(|(key, _)| SHARED_KEYS.contains(key));
         EarlierPart {
+            head,
+            writer: writer.map(|(key, value)| (key.to_owned(), value.text().into())).collect(),
             time: view.time(row).0,
             service: view.service(row).to_owned(),
             trace_id: view.trace_id(row).map(|id| id.0),
@@ -132,7 +149,7 @@ impl EarlierPart {
             request_ids: view.request_ids(row).map(str::to_owned).collect(),
             text: shortened(&text),
             level: level.to_owned(),
-            cut_line: is_start.then(line).flatten().filter(is_one),
+            cut_line: is_start.then_some(line).filter(is_one),
             end: open.end,
             arrival: arrival.0,
         }
@@ -157,7 +174,9 @@ impl EarlierPart {
     fn bytes(&self) -> usize {
         let ids = self.request_ids.iter().map(String::len).sum::<usize>();
         let line = self.cut_line.as_ref().map_or(0, String::len);
-        size_of::<EarlierPart>() + self.text.len() + line + self.service.len() + ids
+        let writer = self.writer.iter().map(|(_, value)| value.len()).sum::<usize>();
+        let texts = self.text.len() + self.head.len() + self.service.len();
+        size_of::<EarlierPart>() + texts + line + ids + writer
     }
 
     fn is_recent(&self, now: UnixNanos) -> bool {
@@ -183,6 +202,8 @@ pub(crate) struct OpenRecords(Mutex<BySource>);
 struct BySource {
     parts: HashMap<u64, EarlierPart, ahash::RandomState>,
     bytes: usize,
+    /// The latest deletion that the parts are younger than.
+    deletion_epoch: u64,
 }
 
 /// What the sources of a request had before it.
@@ -202,6 +223,14 @@ impl OpenRecords {
         is_wanted: impl Fn(&EarlierPart) -> bool,
     ) -> Option<EarlierPart> {
         self.lock().parts.get(&source).filter(|it| it.is_recent(now) && is_wanted(it)).cloned()
+    }
+
+    /// Forgets all records after a deletion, or their next parts would bring their text back.
+    pub(crate) fn follow_deletions(&self, deletion_epoch: u64) {
+        let mut known = self.lock();
+        if known.deletion_epoch < deletion_epoch {
+            *known = BySource { deletion_epoch, ..BySource::default() };
+        }
     }
 
     /// Takes the open rows of a request. Without `records`, their sources are forgotten.
@@ -248,7 +277,7 @@ impl BySource {
             self.parts.retain(|_, part| part.is_recent(now));
             self.bytes = self.parts.values().map(EarlierPart::bytes).sum();
             if self.bytes > BYTES_MAX / 2 {
-                *self = BySource::default();
+                *self = BySource { deletion_epoch: self.deletion_epoch, ..BySource::default() };
             }
         }
     }

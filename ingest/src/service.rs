@@ -126,6 +126,14 @@ impl WriteTarget {
         }
     }
 
+    fn deletion_epoch(&self) -> u64 {
+        match self {
+            WriteTarget::Store(store) => store.deletion_epoch(),
+            #[cfg(test)]
+            WriteTarget::Memory(_) => 0,
+        }
+    }
+
     fn is_ready(&self) -> bool {
         match self {
             WriteTarget::Store(store) => store.not_ready().is_empty(),
@@ -340,6 +348,7 @@ impl Ingest {
         let room = self.inner.target.wait_for_room(request.body.len()).await?;
         self.inner.tenant_limits.charge(&request.tenant, request.body.len());
         let (has_key, decoder) = (idempotency_key.is_some(), self.decoder());
+        decoder.open_records.follow_deletions(self.inner.target.deletion_epoch());
         let DecodedBatch { usable, received, rejections, warnings, outcome, replaced, ready } =
             self.decode(&decoder, request, idempotency_key).await?;
         metrics.requests.get_or_create(&source).inc();

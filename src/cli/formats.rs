@@ -62,7 +62,10 @@ pub(crate) fn run(command: &FormatsCommand) -> anyhow::Result<ExitStatus> {
 fn lines_of(source: &SourceFormat) -> Vec<String> {
     let share = 100 * source.fitting / source.records.max(1);
     let origin = if source.is_stated { "stated and learned" } else { "learned" };
-    let head = format!("{origin}; fits {share} % of {}", plural(source.records, "record"));
+    let head = match source.records {
+        0 => format!("{origin}; the envelopes of its lines name other services"),
+        records => format!("{origin}; fits {share} % of {}", plural(records, "record")),
+    };
     let guesses = source.guesses.iter().map(|text| format!("guess: {text}"));
     let lacks = source.lacks.iter().map(|text| format!("lacks: {text}"));
     let comments = [head].into_iter().chain(guesses).chain(lacks);

@@ -159,7 +159,7 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         let line = format!("2026-03-01T10:00:00.250000000Z stdout {tag} {text}\n");
         server.post(&format!("/api/v1/logs?service={service}"), "text/plain", line).expect(200);
     };
-    send("shop", "F", "2026-03-01 10:00:00,250 ERROR charge failed");
+    send("shop", "F", "2026-03-01 10:00:00,250 ERROR [main] c.s.Pay - charge failed");
     for line in ["a.PayException: failed", "\tat a.b(C.java:1)", "Caused by: a.Gone: deadlock"] {
         send("shop", "F", line);
     }
@@ -171,6 +171,11 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
     send("mail", "P", "2026-03-01 10:00:00,250 WA");
     send("mail", "F", "RN bounced");
     send("mail", "F", "");
+    for part in ["ERROR:  duplicate key", "DETAIL:  Key (name)=(ann)", "STATEMENT:  insert"] {
+        send("db", "F", &format!("2026-03-01 10:00:00.250 UTC [85] {part}"));
+    }
+    send("jul", "F", "Mar 01, 2026 10:00:00 AM a.Cart load");
+    send("jul", "F", "WARNING: slow");
 
     for (query, count) in [
         ("level:error deadlock", 1),
@@ -183,22 +188,32 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         ("service:shop level:error -deadlock", 0),
         ("service:shop -deadlock", 0),
         ("service:shop -charge", 0),
-        ("service:shop -level:error", 0),
+        ("service:shop -timeout4", 1),
+        ("service:shop -body:deadlock", 0),
+        ("service:shop -has:exception", 0),
+        ("level:error exception.type:a.PayException", 1),
+        ("has:exception deadlock", 1),
+        ("logger:c.s.Pay deadlock", 1),
+        ("service:db level:error ann", 1),
+        ("service:db level:error insert", 1),
+        ("service:jul level:warn slow", 1),
         ("service:shop -timeout", 1),
         ("card", 1),
         (&format!("id:{ID} card"), 1),
         (&format!("level:error id:{ID} \"no card for ann\""), 1),
         ("level:warn full", 1),
         ("level:warn bounced", 1),
-        ("level:warn", 2),
-        ("level:error", 2),
+        ("level:warn", 3),
+        ("level:error", 3),
     ] {
         assert_eq!(server.search(query).len(), count, "{query}");
         let counted = server.cli(&["grep", "-c", "--since", "2026-01-01", "--", query]);
         assert_eq!(counted.stdout, format!("{count}\n").as_bytes(), "{query}");
     }
     let body = |query| server.search(query)[0]["body"].as_str().unwrap().to_owned();
-    assert!(body("charge").ends_with("failed\n\tat a.b(C.java:1)\nCaused by: a.Gone: deadlock"));
+    let whole =
+        "charge failed\na.PayException: failed\n\tat a.b(C.java:1)\nCaused by: a.Gone: deadlock";
+    assert_eq!([body("charge"), body("deadlock")], [whole; 2]);
     assert_eq!(body("service:api level:error"), "no card for ann");
     let groups = ["service:shop", "charge", "deadlock"].map(|query| {
         let errors = server.get("/api/v1/errors", &[("q", query)]).expect(200);
@@ -207,16 +222,59 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
     assert_eq!(groups, [(); 3].map(|()| (json!(1), groups[0].1.clone())));
 
     server.flush();
-    for query in ["service:shop -level:error", "service:shop level:error -deadlock"] {
-        server.cli(&["delete", "--query", query, "--yes"]);
+    for query in ["-level:error", "-deadlock", "-exception.type:*", "-line:*charge*"] {
+        server.cli(&["delete", "--query", &format!("service:shop {query}"), "--yes"]);
         assert_eq!(server.search("failed").len(), 1, "{query}");
     }
     stdout_of(&server.cli(&["delete", "job-4711-7f3a", "--yes"]));
     assert_eq!(server.search("service:job"), [] as [Value; 0]);
-    for query in ["deadlock", "level:warn", "service:api level:error"] {
+    for query in ["deadlock", "level:warn", "level:error", "service:jul"] {
         stdout_of(&server.cli(&["delete", "--query", query, "--yes"]));
     }
     assert_eq!(server.search("*"), [] as [Value; 0]);
+
+    send("shop", "F", "\t... 3 more");
+    assert!(!server.search("*")[0].to_string().contains("deadlock"));
+}
+
+#[test]
+fn a_chain_of_exceptions_gives_the_same_answers_wherever_it_is_cut() {
+    let lines = [
+        "2026-03-01 10:00:00,250 ERROR charge failed",
+        "Traceback (most recent call last):",
+        "  File \"pay.py\", line 3, in load",
+        "KeyError: 'card'",
+        "",
+        "During handling of the above exception, another exception occurred:",
+        "",
+        "Traceback (most recent call last):",
+        "  File \"pay.py\", line 9, in charge",
+        "RuntimeError: gateway failed",
+    ];
+    let server = Server::start();
+    for cut in 1..=lines.len() {
+        for part in [&lines[..cut], &lines[cut..]].into_iter().filter(|part| !part.is_empty()) {
+            let path = format!("/api/v1/logs?service=cut-{cut}&stream=a");
+            server.post(&path, "text/plain", part.join("\n") + "\n").expect(200);
+        }
+    }
+
+    let found = ["failed", "pay", "has:exception", "level:error exception.type:RuntimeError"];
+    for query in found.into_iter().chain(["exception.type:RuntimeError", "charge card -lock"]) {
+        let records = server.search(query);
+        assert_eq!(records.len(), lines.len(), "{query}");
+        for record in records {
+            let body = record["body"].as_str().unwrap();
+            assert!(body.starts_with("charge") && body.ends_with("gateway failed"), "{record}");
+            assert_eq!(record["attributes"]["exception.type"], "RuntimeError", "{record}");
+        }
+    }
+    for query in ["-gateway", "-charge", "pay -card", "-has:exception"] {
+        assert_eq!(server.search(query), [] as [Value; 0], "{query}");
+    }
+    let errors = server.get("/api/v1/errors", &[]).expect(200);
+    assert_eq!(errors["total"], lines.len(), "{errors}");
+    assert!(errors["groups"].as_array().unwrap().iter().all(|it| it["type"] == "RuntimeError"));
 }
 
 #[test]

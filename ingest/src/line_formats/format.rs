@@ -114,7 +114,7 @@ pub enum EnvelopeKind {
     Compose,
     /// `db-0 postgres `
     Stern,
-    /// Only envelopes that look like nothing else.
+    /// Neither of them.
     None,
 }
 

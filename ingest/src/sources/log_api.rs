@@ -86,13 +86,15 @@ async fn push(State(ingest): State<Ingest>, request: Request) -> Response {
         let (format, Parameters { service, timezone, options }) =
             (format?, Parameters::of(&request)?);
         let [service, timezone] = [service, timezone].map(|it| it.filter(|it| !it.is_empty()));
+        let is_stream = options.iter().any(|(name, _)| name == crate::notes::STREAM);
         let reading = Reading { service, timezone, options, ..Reading::of(format) };
         let received = ingest.receive_http(SOURCE.transport(), request, reading).await?;
-        // A runtime puts its envelope around the empty lines of a stack trace too.
-        let has_envelope =
-            received.body.get(10) == Some(&b'T') || received.body.starts_with(b"{\"log\"");
+        // A stream has the empty lines of a stack trace too, and a runtime wraps them.
+        let may_be_blank = is_stream
+            || received.body.get(10) == Some(&b'T')
+            || received.body.starts_with(b"{\"log\"");
         let result = received.result.usable("line")?;
-        Some(result).filter(|it| it.accepted > 0 || has_envelope).ok_or(IngestError::Nothing)
+        Some(result).filter(|it| it.accepted > 0 || may_be_blank).ok_or(IngestError::Nothing)
     };
     match received.await {
         Ok(result) => {

@@ -54,7 +54,7 @@ impl Selection {
         if found.coverage.covered.is_some_and(|covered| !wanted.advances_with(covered)) {
             return Err(QueryError::TimedOut);
         }
-        self.context.add_later_lines(&self.filter, &mut found.records)?;
+        self.context.complete_parts(&self.filter, &mut found.records)?;
         Ok(search::answer(found, request.order))
     }
 

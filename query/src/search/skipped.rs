@@ -11,6 +11,7 @@ use needle_sql::{Reason, why_not_compared};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, Wildcard};
 
 use super::warnings::keys;
+use super::whole_records::is_of_parts;
 use crate::language::{code_beside_status, is_beside_status};
 use crate::services::requests::is_resolved;
 
@@ -64,7 +65,7 @@ fn collect<'p>(
     found: &mut SkippedRecords,
 ) {
     match predicate {
-        _ if is_resolved(predicate) || is_beside_status(predicate) => {}
+        _ if is_resolved(predicate) || is_beside_status(predicate) || is_of_parts(predicate) => {}
         Predicate::And(all) => {
             let outer = beside.len();
             beside.extend(predicate.conditions());

@@ -7,9 +7,10 @@ use needle_api::MarkKind;
 use needle_sql::note_on_list;
 use needle_sql::steps::{Expression, Function, Part, Step};
 use needle_storage::FieldCounts;
-use needle_storage::model::{EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, ORIGINAL_KEY, Within};
+use needle_storage::model::{ORIGINAL_KEY, Within};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate, TextTest};
 
+use super::whole_records::is_of_parts;
 use crate::language::{
     LEVELS, NAMES, Query, describe, fallback_keys, has_other_meaning, is_beside_status,
     is_fallback, nearest,
@@ -202,7 +203,7 @@ pub(crate) enum Known {
 fn for_each_test<'a>(predicate: &'a Predicate, visit: &mut impl FnMut(&'a Predicate)) {
     match predicate {
         _ if crate::services::requests::is_resolved(predicate) => {}
-        _ if is_beside_status(predicate) => {}
+        _ if is_beside_status(predicate) || is_of_parts(predicate) => {}
         Predicate::And(inner) | Predicate::Or(inner) => {
             inner.iter().for_each(|inner| for_each_test(inner, visit));
         }
@@ -217,10 +218,9 @@ pub(super) fn keys(field: &Field) -> Option<&[String]> {
     field.keys().filter(|keys| keys[0] != "event.name")
 }
 
-/// Whether it is a place of `needle.line` or of the earlier parts of a log, which many logs lack.
+/// Whether it is a place of `needle.line`, which many logs lack.
 fn is_place_of_line(field: &Field) -> bool {
-    let is_place = |key: &str| [ORIGINAL_KEY, EARLIER_TEXT_KEY, EARLIER_LEVEL_KEY].contains(&key);
-    matches!(field, Field::Attribute(keys) if keys.len() == 1 && is_place(&keys[0]))
+    matches!(field, Field::Attribute(keys) if keys == &[ORIGINAL_KEY])
 }
 
 /// The name of a field as it is written in a query.

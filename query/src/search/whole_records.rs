@@ -1,12 +1,20 @@
 //! Lets a filter match a record whose lines came in several requests.
 //!
-//! The level and the words of such a record stand in different parts. Each continuation has a copy
-//! of the level and of the text before it. It matches if it is the first part with which the record
-//! does, so the record is found once. A part knows nothing of later ones, so the query engine looks
-//! up those with a negated word.
+//! The level, the words and the exception of such a record are *spread*: they stand in different
+//! parts. Each continuation has a copy of what the parts before it had. It matches if it is the
+//! first part with which the record does, so the record is found once. A part knows nothing of
+//! later ones, so the query engine looks up those that have what a filter negates.
+//!
+//! A filter that tests only the level stays as it is, because summaries and rollups answer it.
 
+use needle_storage::model::conventions::EXCEPTION_TYPE;
 use needle_storage::model::{EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, Severity};
-use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
+
+use crate::language::lowercase_words;
+
+/// A continuation has the type of the exception there that the parts before it name.
+const EARLIER_TYPE_KEY: &str = "error.type";
 
 /// Which continuations of a matching record a filter finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,19 +25,30 @@ pub(crate) enum FoundParts {
     AllLater,
 }
 
-/// Adds the continuations to a filter that asks for a word.
+/// Which parts of a record a condition is tested on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TestedParts {
+    /// A continuation and those before it.
+    SoFar,
+    /// Those before a continuation.
+    Earlier,
+    /// The same, but an id counts for nothing: the continuation may be the first to have it.
+    SurelyEarlier,
+}
+
+/// Adds the continuations to a filter that asks for a word or an exception.
 pub(crate) fn add_continuations(filter: &mut Predicate, parts: FoundParts) {
-    let (of_text, mut others) = split_conditions(filter);
-    let words = Vec::from_iter(of_text.iter().flat_map(wanted_words).cloned());
-    if words.is_empty() || of_text.len() < 2 && parts == FoundParts::First {
+    let (spread, mut others) = split_conditions(filter);
+    let wanted = Vec::from_iter(spread.iter().flat_map(|it| contents_in(it, true)).cloned());
+    if wanted.is_empty() || spread.len() < 2 && parts == FoundParts::First {
         return;
     }
 
-    let own = Predicate::And(of_text);
-    let mut continuation = vec![is_part(), of_parts(&own, true)];
+    let own = Predicate::And(spread);
+    let mut continuation = vec![is_part(), of_parts(&own, TestedParts::SoFar)];
     if parts == FoundParts::First {
         // Indexes find the words, of which such a part has one.
-        continuation.extend([Predicate::Or(words), not(of_parts(&own, false))]);
+        continuation.extend([Predicate::Or(wanted), not(of_parts(&own, TestedParts::Earlier))]);
     }
     others.push(Predicate::Or(vec![own, Predicate::And(continuation)]));
     *filter = Predicate::And(others);
@@ -38,30 +57,34 @@ pub(crate) fn add_continuations(filter: &mut Predicate, parts: FoundParts) {
 /// The continuations that match a filter by their own lines, but are not to be found: the parts
 /// before them have what it excludes, or are found themselves.
 pub(crate) fn surplus_parts(filter: &Predicate, parts: FoundParts) -> Option<Predicate> {
-    let (of_text, others) = split_conditions(filter);
-    let own = Predicate::And(of_text);
-    let is_excluded = has_negation(&own).then(|| not(of_parts(&own, true)));
+    let (spread, others) = split_conditions(filter);
+    let own = Predicate::And(spread);
+    if [true, false].iter().all(|are_wanted| contents_in(&own, *are_wanted).is_empty()) {
+        return None;
+    }
+    let is_excluded = has_negation(&own).then(|| not(of_parts(&own, TestedParts::SoFar)));
 
-    // A test of another field may find only this part, such as an id that the first one lacks.
-    let tests_own_field = |test: &Predicate| !is_spread(test) && !is_shared(test);
-    let is_repeated = parts == FoundParts::First
-        && (has_negation(&own) || !wanted_words(&own).is_empty())
-        && !others.iter().chain([&own]).any(|it| it.has_test(tests_own_field));
+    // A test of another field may find only this part.
+    let is_once = parts == FoundParts::First
+        && !others.iter().any(|it| it.has_test(|test| !is_shared(test)))
+        && !own.has_test(|test| {
+            !is_spread(test) && !is_shared(test) && !matches!(test, Predicate::Id(_))
+        });
+    let is_repeated = is_once.then(|| of_parts(&own, TestedParts::SurelyEarlier));
 
-    let reasons = is_excluded.into_iter().chain(is_repeated.then(|| of_parts(&own, false)));
-    let reasons = Vec::from_iter(reasons);
+    let reasons = Vec::from_iter(is_excluded.into_iter().chain(is_repeated));
     (!reasons.is_empty()).then(|| Predicate::And(vec![is_part(), Predicate::Or(reasons)]))
 }
 
-/// The continuations with which a record stops matching a filter, because of a negated word.
+/// The continuations that have what a filter negates, so that their record stops matching it.
 pub(crate) fn excluding_parts(filter: &Predicate) -> Option<Predicate> {
     let own = Predicate::And(split_conditions(filter).0);
-    let words = Vec::from_iter(words_in(&own, false).into_iter().cloned());
-    if words.is_empty() {
-        return None;
-    }
-    let has_stopped = [of_parts(&own, false), not(of_parts(&own, true))];
-    Some(Predicate::And([[is_part(), Predicate::Or(words)], has_stopped].concat()))
+    let negated = Vec::from_iter(contents_in(&own, false).into_iter().cloned());
+    (!negated.is_empty()).then(|| {
+        let matched = of_parts(&own, TestedParts::Earlier);
+        let matches = of_parts(&own, TestedParts::SoFar);
+        Predicate::And(vec![is_part(), Predicate::Or(negated), matched, not(matches)])
+    })
 }
 
 /// Whether a filter may find some parts of a record without the others.
@@ -71,17 +94,34 @@ pub(crate) fn tells_parts_apart(filter: &Predicate) -> bool {
 
 /// Selects continuations. A shard without this attribute drops each test that stands beside it.
 pub(crate) fn is_part() -> Predicate {
-    Predicate::Field { field: attribute(EARLIER_TEXT_KEY), test: FieldTest::Exists }
+    has_attribute(EARLIER_TEXT_KEY, FieldTest::Exists)
 }
 
-/// The conditions on words and levels, and the others.
+/// Whether a condition was added for continuations, and is not what the user has typed.
+pub(crate) fn is_of_parts(condition: &Predicate) -> bool {
+    let Predicate::And(all) = condition else { return false };
+    matches!(
+        all.first(),
+        Some(Predicate::Field { field: Field::Attribute(keys), .. }) if keys == &[EARLIER_TEXT_KEY]
+    )
+}
+
+/// Selects the continuations whose record has its level in an earlier part.
+pub(crate) fn has_earlier_level() -> Predicate {
+    has_attribute(EARLIER_LEVEL_KEY, FieldTest::Exists)
+}
+
+pub(crate) fn not(condition: Predicate) -> Predicate {
+    Predicate::Not(Box::new(condition))
+}
+
+/// The conditions with a spread test, and the others.
 fn split_conditions(filter: &Predicate) -> (Vec<Predicate>, Vec<Predicate>) {
     filter.conditions().into_iter().cloned().partition(|it| it.has_test(is_spread))
 }
 
-/// Whether the result of a test may differ between the parts of a record.
 fn is_spread(test: &Predicate) -> bool {
-    matches!(test, Predicate::Text(_) | Predicate::Field { field: Field::Severity, .. })
+    of_earlier_parts(test).is_some()
 }
 
 /// Whether a test has the same result for all parts of a record.
@@ -101,58 +141,67 @@ fn has_negation(condition: &Predicate) -> bool {
     }
 }
 
-/// The tests of words that are not negated.
-fn wanted_words(condition: &Predicate) -> Vec<&Predicate> {
-    words_in(condition, true)
-}
-
-/// The tests of the words that a condition wants, or else of those that it negates.
-fn words_in(condition: &Predicate, are_wanted: bool) -> Vec<&Predicate> {
+/// The tests of the words and exceptions that a condition wants, or else of those that it negates.
+fn contents_in(condition: &Predicate, are_wanted: bool) -> Vec<&Predicate> {
     match condition {
         Predicate::And(all) | Predicate::Or(all) => {
-            all.iter().flat_map(|inner| words_in(inner, are_wanted)).collect()
+            all.iter().flat_map(|inner| contents_in(inner, are_wanted)).collect()
         }
-        Predicate::Not(inner) => words_in(inner, !are_wanted),
-        Predicate::Text(_) if are_wanted => vec![condition],
+        Predicate::Not(inner) => contents_in(inner, !are_wanted),
+        Predicate::Field { field: Field::Severity, .. } => Vec::new(),
+        test if are_wanted && is_spread(test) => vec![test],
         _ => Vec::new(),
     }
 }
 
-/// A condition as a test of the parts before a continuation, and `with_own` of that too.
-fn of_parts(condition: &Predicate, with_own: bool) -> Predicate {
-    let each = |all: &[Predicate]| all.iter().map(|inner| of_parts(inner, with_own)).collect();
+/// A condition as a test that a continuation passes if these parts do.
+fn of_parts(condition: &Predicate, parts: TestedParts) -> Predicate {
+    let each = |all: &[Predicate]| all.iter().map(|inner| of_parts(inner, parts)).collect();
     match condition {
         Predicate::And(all) => Predicate::And(each(all)),
         Predicate::Or(any) => Predicate::Or(each(any)),
-        Predicate::Not(inner) => not(of_parts(inner, with_own)),
-        Predicate::Text(words) => {
-            let test = FieldTest::Text(words.clone());
-            let earlier = Predicate::Field { field: attribute(EARLIER_TEXT_KEY), test };
-            Predicate::Or(
-                with_own.then(|| condition.clone()).into_iter().chain([earlier]).collect(),
-            )
-        }
-        Predicate::Field { field: Field::Severity, test } => {
-            let levels = (Severity::TRACE.0..=Severity::FATAL.0).step_by(4).map(Severity);
-            let has = |severity: Severity| {
-                Predicate::compare(
-                    attribute(EARLIER_LEVEL_KEY),
-                    Comparison::Equal,
-                    severity.level(),
-                )
-            };
-            let earlier = levels.filter(|level| test.passes_level(*level)).map(has);
-            // A runtime may have cut the first line before its level.
-            Predicate::Or(with_own.then(|| condition.clone()).into_iter().chain(earlier).collect())
-        }
-        other => other.clone(),
+        Predicate::Not(inner) => not(of_parts(inner, parts)),
+        Predicate::Id(_) if parts == TestedParts::SurelyEarlier => Predicate::Or(Vec::new()),
+        test => match of_earlier_parts(test) {
+            Some(earlier) if parts == TestedParts::SoFar => {
+                Predicate::Or(vec![test.clone(), earlier])
+            }
+            earlier => earlier.unwrap_or_else(|| test.clone()),
+        },
     }
 }
 
-pub(crate) fn not(condition: Predicate) -> Predicate {
-    Predicate::Not(Box::new(condition))
+/// What a continuation passes if the parts before it pass a test. None unless the test is spread.
+fn of_earlier_parts(test: &Predicate) -> Option<Predicate> {
+    Some(match test {
+        Predicate::Text(words)
+        | Predicate::Field { field: Field::Body, test: FieldTest::Text(words) } => {
+            has_attribute(EARLIER_TEXT_KEY, FieldTest::Text(words.clone()))
+        }
+        Predicate::Field {
+            field: Field::Body,
+            test: FieldTest::Compare(Comparison::Equal, it),
+        } => {
+            let phrase = TextTest::Phrase(lowercase_words(&it.text));
+            has_attribute(EARLIER_TEXT_KEY, FieldTest::Text(phrase))
+        }
+        Predicate::Field { field: Field::Severity, test } => {
+            let levels = (Severity::TRACE.0..=Severity::FATAL.0).step_by(4).map(Severity);
+            let field = || Field::Attribute(vec![EARLIER_LEVEL_KEY.to_owned()]);
+            let has =
+                |level: Severity| Predicate::compare(field(), Comparison::Equal, level.level());
+            Predicate::Or(levels.filter(|level| test.passes_level(*level)).map(has).collect())
+        }
+        Predicate::HasException => has_attribute(EARLIER_TYPE_KEY, FieldTest::Exists),
+        Predicate::Field { field: Field::Any(keys) | Field::Anywhere(keys), test }
+            if keys.first().is_some_and(|key| key == EXCEPTION_TYPE.standard[0]) =>
+        {
+            has_attribute(EARLIER_TYPE_KEY, test.clone())
+        }
+        _ => return None,
+    })
 }
 
-fn attribute(key: &str) -> Field {
-    Field::Attribute(vec![key.to_owned()])
+fn has_attribute(key: &str, test: FieldTest) -> Predicate {
+    Predicate::Field { field: Field::Attribute(vec![key.to_owned()]), test }
 }

@@ -75,7 +75,7 @@ impl SourceReading {
 
     /// Whether a line is wanted together with its envelope.
     pub(crate) fn wants_envelope(&self) -> bool {
-        self.format.parts.envelope.is_none() && self.wants_any_line()
+        self.learning.lookup.format.parts.envelope.is_none() && self.wants_any_line()
     }
 
     /// Whether a line that does not fit the format is wanted.

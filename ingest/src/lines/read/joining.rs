@@ -66,6 +66,9 @@ impl<'t> InputReader<'_, '_, 't> {
             if end.is_cut && parts::goes_on(stamp, around.entry.time, text, self.times) {
                 return true;
             }
+            if join::detail_of(&earlier.head, text).is_some() || awaits_level(earlier, text) {
+                return true;
+            }
             let is_part = match Tagged::of(text) {
                 Some(tagged) => earlier.has_id(tagged.id) && tagged.continues(end.tail),
                 None => {
@@ -245,7 +248,7 @@ impl<'t> InputReader<'_, '_, 't> {
         }
 
         // A line that repeats the head or the id of the record joins without them.
-        if let Some(part) = join::detail_of(first, text) {
+        if let Some(part) = join::detail_of(earlier.map_or(first, |it| &it.head), text) {
             return Ok(Decision::Join(part));
         }
         let head = open.names_end.and_then(|bytes| first.get(..bytes));
@@ -461,6 +464,12 @@ impl<'t> InputReader<'_, '_, 't> {
             && !value.is_empty()
             && !value.contains(char::is_whitespace)
     }
+}
+
+/// Whether a record of an earlier request is the first of the two lines of `java.util.logging`, and
+/// a text is the second.
+pub(crate) fn awaits_level(earlier: &EarlierPart, text: &str) -> bool {
+    earlier.level.is_empty() && join::announces_level(&earlier.text, text)
 }
 
 /// Whether the envelope of a line has this level, or none.

@@ -8,6 +8,7 @@ use needle_storage::model::{
     AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, Severity, UnixNanos, ValueKind,
 };
 
+use super::joining::awaits_level;
 use super::reader::LineReader;
 use crate::line_formats::SourceCounts;
 use crate::lines::envelope::pod_names::PodNames;
@@ -102,8 +103,23 @@ impl<'t> Record<'t> {
     }
 
     /// Makes it a continuation, whose first line has this text.
-    pub(crate) fn continue_from(&mut self, earlier: EarlierPart, text: Cow<'t, str>, is_cut: bool) {
-        let text = Tagged::of(&text).map(|tagged| tagged.text.to_owned()).map_or(text, Cow::Owned);
+    pub(crate) fn continue_from(
+        &mut self,
+        mut earlier: EarlierPart,
+        text: Cow<'t, str>,
+        is_cut: bool,
+    ) {
+        self.entry.level = None;
+        let mut own = Tagged::of(&text).map(|it| it.text).or(join::detail_of(&earlier.head, &text));
+        if let Some((word, message)) =
+            text.split_once(": ").filter(|_| awaits_level(&earlier, &text))
+        {
+            let level =
+                |it: Level<'_>| Level { severity: it.severity, text: word.to_owned().into() };
+            (self.entry.level, own) = (Level::of_word(word).map(level), Some(message));
+            earlier.text.clear();
+        }
+        let text = own.map(str::to_owned).map_or(text, Cow::Owned);
         let tail = earlier.end.tail.after(&text);
         self.open = self.open.map(|open| OpenEnd {
             tail,
@@ -112,7 +128,6 @@ impl<'t> Record<'t> {
             ..open
         });
         self.entry.time = Some(UnixNanos(earlier.time));
-        self.entry.level = None;
         self.entry.service = Some(earlier.service.clone().into());
         self.entry.set_text(text);
         self.earlier = Some(Box::new(earlier));

@@ -408,6 +408,11 @@ impl<'d> LogAppender<'d> {
         if !earlier.level.is_empty() {
             attributes.push_str(EARLIER_LEVEL_KEY, &earlier.level);
         }
+        for (key, value) in &earlier.writer {
+            if !attributes.staged().any(|(own, ..)| own == key) {
+                attributes.push_str(key, value);
+            }
+        }
     }
 
     /// Gives the further lines of a record its whole stack trace.
@@ -418,11 +423,12 @@ impl<'d> LogAppender<'d> {
         // The group of an error reads the last part that has these attributes.
         let is_cut_error = earlier.cut_line.is_some() && severity(0, &earlier.level).is_error();
         if earlier.end.tail.is_trace() || is_cut_error || has_trace(&whole) {
-            // `has:exception` finds only the part in which the exception gets its name. Its group
-            // reads the type of the last part.
-            if exception_type(&earlier.text).is_none() {
+            // A part names the exception if it is the first to do so. In a chain the name changes.
+            let earlier_type = exception_type(&earlier.text);
+            if earlier_type != exception_type(&whole) {
                 self.mark_exception(&whole);
-            } else if let Some(name) = exception_type(&whole) {
+            }
+            if let Some(name) = earlier_type {
                 self.builder.attributes().push_str("error.type", name);
             }
             let message = whole.lines().next().unwrap_or_default();

@@ -260,11 +260,15 @@ impl<'t> Splitter<'t> {
         self.envelopes.get_or_init(|| EnvelopeVotes::of(self.text, self.times))
     }
 
-    /// Whether a line has an envelope that is not certain.
-    fn has_envelope(&self, envelope: &Envelope<'_>) -> bool {
-        let own = self.format.parts.envelope;
-        own.is_some() && own == kind_of(envelope.name)
-            || self.format.stated.envelope.is_none() && self.envelopes().accepts(envelope)
+    /// Whether what a line begins with is an envelope. Within that of a runtime it must be certain.
+    fn has_envelope(&self, envelope: &Envelope<'_>, is_of_runtime: bool) -> bool {
+        let kind = kind_of(envelope.name);
+        let is_own = kind.is_some() && kind == self.format.parts.envelope;
+        if kind.is_some() && self.format.stated.envelope.is_some() {
+            return is_own;
+        }
+        envelope.sign == Sign::Certain
+            || !is_of_runtime && (is_own || self.envelopes().accepts(envelope))
     }
 
     /// The object that begins on a line; it may go on over several. False if there is none.
@@ -344,8 +348,7 @@ impl<'t> Splitter<'t> {
         let is_configured = self.format.matches(text);
         let is_of_runtime = message.carrier >= Some(Carrier::Runtime);
         let accepts = |envelope: &Envelope<'t>| {
-            (!is_configured || envelope.name == CRI)
-                && (envelope.sign == Sign::Certain || !is_of_runtime && self.has_envelope(envelope))
+            (!is_configured || envelope.name == CRI) && self.has_envelope(envelope, is_of_runtime)
         };
         let mut entry = self.entry(line);
         let is_syslog = message.kind == Kind::Syslog;

@@ -14,6 +14,7 @@ use super::QueryEngine;
 use crate::error::QueryError;
 use crate::journey::late_ids::{self, LateIdKey};
 use crate::response::{DeleteAnswer, Scope};
+use crate::search::query_ids::add_words_as_ids;
 use crate::search::warnings;
 use listing::Listing;
 
@@ -112,7 +113,8 @@ fn find_id(
 ) -> Result<FoundDeletion, QueryError> {
     let carried = Predicate::Id(test.clone());
     let found = listing.list(unlimited(carried.clone(), None, None), Some(test))?;
-    let mut others = Vec::from_iter(continuations::of(listing.context, &found)?);
+    let mut others =
+        Vec::from_iter(continuations::select_wholes(listing.context, &carried, &found)?);
     let searches = late.iter().filter_map(|key| late_ids::search_for(key, &test.ids));
     others.extend(searches.map(|search| search.predicate));
 
@@ -137,11 +139,9 @@ fn find_matching(
     let context = listing.context;
     // Any part of a record may be the one that has the words as they are typed.
     let selection = context.with_later_parts().select(query, start, end)?;
-    let of_origin = || context.select(&query.by_origin(), start, end).map(|it| it.filter);
-    let filter = match by {
-        Some(DeleteBy::Origin) => of_origin()?,
-        Some(DeleteBy::Mention) | None => selection.filter.clone(),
-    };
+    let of_origin = || context.with_later_parts().select(&query.by_origin(), start, end);
+    let chosen = if by == Some(DeleteBy::Origin) { of_origin()? } else { selection.clone() };
+    let filter = chosen.filter.clone();
     let mut found = listing.list(unlimited(filter.clone(), start, end), None)?;
 
     // Without a match, a field may be unknown because an earlier call has deleted it.
@@ -165,7 +165,7 @@ fn find_matching(
     if by.is_none() && query.may_name_origin() {
         let word_match = listing.word_match.or(Some(WordMatch::Whole));
         let without_texts = Listing { with_texts: false, word_match, ..*listing };
-        let other = without_texts.list(unlimited(of_origin()?, start, end), None)?;
+        let other = without_texts.list(unlimited(of_origin()?.filter, start, end), None)?;
 
         // If no origin has the name and none contradicts a line, only the mention can be meant.
         let contradicted = Predicate::And(vec![filter.clone(), query.contradicted_by_origin()]);
@@ -182,8 +182,10 @@ fn find_matching(
         }
     }
 
-    if let Some(later) = continuations::of(context, &found)? {
-        found = listing.list(unlimited(Predicate::Or(vec![filter, later]), start, end), None)?;
+    let mut condition = chosen.query.filter.clone();
+    add_words_as_ids(chosen.query.translated_text(), &mut condition);
+    if let Some(wholes) = continuations::select_wholes(context, &condition, &found)? {
+        found = listing.list(unlimited(wholes, start, end), None)?;
     }
 
     selection.count_skipped((start, end));

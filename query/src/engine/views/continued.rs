@@ -213,11 +213,14 @@ impl ContinuedErrors {
     }
 }
 
-/// The parts of each record of a service at one time, the first part first.
+/// The id and the time of each part of a record, the first part first.
+pub(in crate::engine) type RecordParts = Vec<(RecordId, UnixNanos)>;
+
+/// The records of a service at one time that have several parts.
 pub(in crate::engine) fn parts_at(
     context: &QueryContext,
     (time, service): (UnixNanos, &str),
-) -> Result<Vec<Vec<RecordId>>, QueryError> {
+) -> Result<Vec<RecordParts>, QueryError> {
     let (start, end) = (Some(time), Some(time.saturating_add_signed(1)));
     let mut parts = BTreeMap::new();
     let moment = Scope { query: Query::default(), start, end };
@@ -230,14 +233,14 @@ pub(in crate::engine) fn parts_at(
     // For each text: the parts that have it. For each part: its first part, until it is continued.
     let mut open: HashMap<u64, Vec<usize>> = HashMap::new();
     let mut firsts: Vec<Option<RecordId>> = Vec::new();
-    let mut records: HashMap<RecordId, Vec<RecordId>> = HashMap::new();
+    let mut records: HashMap<RecordId, RecordParts> = HashMap::new();
     for (id, Part { texts, earlier_texts, .. }) in parts {
         let first = earlier_texts.iter().rev().find_map(|text| {
             let places = open.get_mut(text)?;
             std::iter::from_fn(|| places.pop()).find_map(|at| firsts[at].take())
         });
         let first = first.unwrap_or(id);
-        records.entry(first).or_default().push(id);
+        records.entry(first).or_default().push((id, time));
         for text in texts {
             open.entry(text).or_default().push(firsts.len());
         }
