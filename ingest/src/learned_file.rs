@@ -106,9 +106,10 @@ impl LearnedFile {
         self.lacks_zone && self.formats.iter().all(is_open)
     }
 
-    /// The times of the ids in those of its parts whose lines name their zone.
-    pub fn zoned_id_times(&self, parts: &[RawRequest]) -> IdTimes {
-        self.id_times(parts, |counts| counts.without_zone == 0)
+    /// The times of the ids in those parts of a file whose lines name their zone. The general rules
+    /// read such times, so the file is not learned for that.
+    pub fn zoned_id_times(parts: &[RawRequest]) -> IdTimes {
+        LearnedFile::default().id_times(parts, |counts| counts.without_zone == 0)
     }
 
     /// Takes the zone in which the ids in its parts have these times.

@@ -39,7 +39,8 @@ pub(super) fn describe_input(command: &SendCommand, input: &Input, first: &[u8])
     let is_pipe = !input.is_file();
     let (mut learned, parts) = learn(command, input, first, is_pipe);
     if learned.guesses_date_order() && !is_pipe {
-        let learn = || learn_all(command, |_, _| true, |file, _| file);
+        let learn_file = |file: &Input, first: &[u8]| learn(command, file, first, false).0;
+        let learn = || map_files(command, |_, _| true, learn_file);
         for other in command.all_learned.get_or_init(learn) {
             learned.take_date_order(other);
         }
@@ -92,32 +93,33 @@ fn zoned_ids(command: &SendCommand) -> IdTimes {
             &Target::Lines.request(start.into(), &parameters(command, file)),
         )
     };
-    let all = learn_all(command, may_have_zone, |file, parts| file.zoned_id_times(parts));
-    all.into_iter().flatten().collect()
+    let id_times = |file: &Input, first: &[u8]| {
+        LearnedFile::zoned_id_times(&as_requests(command, file, sample(file, first).0))
+    };
+    map_files(command, may_have_zone, id_times).into_iter().flatten().collect()
 }
 
-/// Learns each file of a command whose start `is_wanted`, and passes it to `take` with its sample.
-fn learn_all<T>(
+/// Passes each file of a command whose start `is_wanted` to `take`, with its first body.
+fn map_files<T>(
     command: &SendCommand,
     is_wanted: impl Fn(&Input, &[u8]) -> bool,
-    take: impl Fn(LearnedFile, &[RawRequest]) -> T,
+    take: impl Fn(&Input, &[u8]) -> T,
 ) -> Vec<T> {
     const TESTED_BYTES: u64 = 2 << 10;
     let mut all = Vec::new();
-    let learn_file = |file: &Input, reader: Reader| {
+    let take_file = |file: &Input, reader: Reader| {
         let mut first = Vec::new();
         let mut reader = reader.take(TESTED_BYTES);
         reader.read_to_end(&mut first).ok().filter(|_| is_wanted(file, &first))?;
         reader.set_limit((BATCH_BYTES - first.len()) as u64);
         reader.read_to_end(&mut first).ok()?;
-        let (learned, parts) = learn(command, file, &first, false);
-        Some(take(learned, &parts))
+        Some(take(file, &first))
     };
     let inputs = input::find(&command.files).map(|it| it.inputs).unwrap_or_default();
     for input in inputs.iter().filter(|input| input.is_file()) {
         // The import itself reports a file that cannot be read.
         let _ = for_each_file(command, input, &ProgressBar::hidden(), &mut |file, reader| {
-            all.extend(reader.ok().and_then(|reader| learn_file(file, reader)));
+            all.extend(reader.ok().and_then(|reader| take_file(file, reader)));
             Ok(())
         });
     }
@@ -135,8 +137,7 @@ fn learn(
         return Default::default();
     }
     let (parts, has_end) = sample(input, first);
-    let parameters = parameters(command, input);
-    let parts = Vec::from_iter(parts.into_iter().map(|it| Target::Lines.request(it, &parameters)));
+    let parts = as_requests(command, input, parts);
 
     let zone = machine_zone();
     let time = || {
@@ -145,6 +146,11 @@ fn learn(
         Some(FileTime { modified, may_be_copy, machine_zone: zone.as_deref() })
     };
     (LearnedFile::of(&parts, time().filter(|_| has_end), is_growing), parts)
+}
+
+fn as_requests(command: &SendCommand, input: &Input, bodies: Vec<Vec<u8>>) -> Vec<RawRequest> {
+    let parameters = parameters(command, input);
+    bodies.into_iter().map(|body| Target::Lines.request(body, &parameters)).collect()
 }
 
 fn was_written_at_once(file: &Metadata) -> bool {

@@ -317,7 +317,7 @@ fn ids_under_any_key_show_a_zone_across_a_change_of_clocks() {
     let part = |lines: [&str; 2]| [request(self::lines(&lines.join("\n")).as_bytes())];
     let zoned = part(["2026-10-24T10:#:00Z INFO a x=%a", "2026-10-26T10:#:00Z INFO a x=%b"]);
     let local = part(["2026-10-24 12:#:00 INFO b y=%a", "2026-10-26 11:#:00 INFO b y=%b"]);
-    let known = LearnedFile::of(&zoned, None, false).zoned_id_times(&zoned);
+    let known = LearnedFile::zoned_id_times(&zoned);
     let mut file = LearnedFile::of(&local, None, false);
     file.take_zone(&local, &known, None);
     assert_eq!(formats_of(&file)[0].format.timezone.as_deref(), Some("Europe/Amsterdam"));

@@ -54,9 +54,12 @@ impl RecordStarts {
     /// Takes the next line, and returns whether a record begins with it.
     pub(crate) fn next(&mut self, line: &str) -> bool {
         // Most lines need no more than this test. Only a line that fails it needs the one before.
-        if self.has_next_stamp(line) {
+        let has_next_stamp = self.has_next_stamp(line);
+        if has_next_stamp {
             let length = self.stamp.len();
             self.stamp.copy_from_slice(&line.as_bytes()[..length]);
+        }
+        if has_next_stamp || self.is_timed && !self.has_envelopes && is_access_line(line) {
             self.unread.replace_range(.., line);
             return true;
         }
@@ -120,8 +123,11 @@ impl RecordStarts {
         if join::is_indented(text) && !join::is_padded(text) {
             return false;
         }
-        let has_pairs = text.split(' ').next().is_some_and(|word| word.contains('='));
+        let first_word = text.split(' ').next().unwrap_or_default();
+        let has_pairs = first_word.contains('=');
         if has_pairs && text.contains("level=") && !join::continues(self.tail, text) {
+            let stamp = first_word.bytes().filter(|_| first_word.contains(':'));
+            self.stamp.splice(.., stamp);
             return true;
         }
         let (head, is_long) = (head::guess(text, times), self.lines >= PLAIN_LINES_MAX);
@@ -167,6 +173,16 @@ impl RecordStarts {
         let is_telling = first.iter().filter(|kind| **kind == b'0').count() > 1;
         outline == *first || !is_telling || head.level.is_some() || has_pairs
     }
+}
+
+/// Whether a line begins as the Common Log Format does: `host - user [18/Dec/2026:`.
+fn is_access_line(line: &str) -> bool {
+    let mut words = line.splitn(4, ' ');
+    words.next().is_some_and(|host| host.starts_with(|c: char| c.is_ascii_alphanumeric()))
+        && words.next() == Some("-")
+        && words.nth(1).is_some_and(|rest| {
+            matches!(rest.as_bytes(), [b'[', _, _, b'/', _, _, _, b'/', _, _, _, _, b':', ..])
+        })
 }
 
 fn outline_of(text: &str) -> Outline {
