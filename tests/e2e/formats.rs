@@ -145,7 +145,11 @@ fn an_access_line_has_a_route_and_a_late_line_is_a_mention() {
     let id = "7f3a9c1e5d0a4e559a540f1f0a3b9c11";
     post(&server, &format!("2026-07-01T06:05:00Z INFO GET /items/7 200 5ms request_id={id}"));
     post(&server, "2026-07-01T06:05:01Z INFO GET /items/8?full=1 200 9ms");
-    post(&server, &format!("2026-07-01T09:00:00Z INFO refunded the order of {id}"));
+    post(&server, &format!("2026-07-21T09:00:00Z INFO refunded the order of {id}"));
+    for day in 2..20 {
+        post(&server, &format!("2026-07-{day:02}T09:00:00Z INFO made a backup"));
+        server.flush();
+    }
 
     let query = "route:/items/* | count() by route";
     let table = stdout_of(&server.cli(&["grep", "--since", "2026-01-01", "-o", "csv", query]));

@@ -20,7 +20,9 @@ use crate::stitch::is_weak;
 /// The search covers at least so long before and after the journey. A job may wait in a queue.
 const MARGIN_NS: i64 = 600_000_000_000;
 /// It covers all time or a day, if that has at most so many shards. A zone may be wrong.
-const SHARDS_MAX: usize = 8;
+const SHARDS_MAX: usize = 256;
+/// In a cluster, each shard costs several requests to the object store.
+const CLUSTER_SHARDS_MAX: usize = 8;
 const DAY_NS: i64 = 86_400_000_000_000;
 /// So many of its ids are searched for. A request has one or two.
 const IDS_MAX: usize = 16;
@@ -70,8 +72,9 @@ pub(crate) fn find(
         let start = journey.start.saturating_add_signed(-margin_ns);
         (Some(start), Some(journey.end.saturating_add_signed(margin_ns)))
     };
+    let shards_max = if snapshot.is_in_cluster() { CLUSTER_SHARDS_MAX } else { SHARDS_MAX };
     let is_small = |(start, end): &(Option<UnixNanos>, _)| {
-        snapshot.around(*start, *end).shard_count() <= SHARDS_MAX
+        snapshot.around(*start, *end).shard_count() <= shards_max
     };
     let (start, end) =
         [(None, None), around(DAY_NS)].into_iter().find(is_small).unwrap_or(around(MARGIN_NS));

@@ -476,4 +476,9 @@ impl Snapshot {
     pub fn is_outdated(&self) -> bool {
         self.is_outdated
     }
+
+    /// Whether it is that of a node, whose shards are in an object store.
+    pub fn is_in_cluster(&self) -> bool {
+        self.peers.is_some()
+    }
 }
