@@ -202,6 +202,7 @@ impl Previewer {
             lines::message_of_body,
             &mut outcome.decoded,
             &outcome.table_rows,
+            !outcome.continued.is_empty(),
         );
         let rejected = outcome.rejections.first.into_iter();
         Ok(Preview {

@@ -5,7 +5,7 @@ use arrow::compute::filter_record_batch;
 use needle_storage::DecodedRequest;
 use needle_storage::model::message::MessageParser;
 use needle_storage::model::{RecordsView, Tenant};
-use needle_storage::predicate::RecordFilter;
+use needle_storage::predicate::{Predicate, RecordFilter};
 
 use crate::ids::IdFinder;
 use crate::redaction::{Redaction, RedactionCounts, TableRows, redact};
@@ -28,6 +28,8 @@ pub struct DropRule {
     pub tenant: Option<Tenant>,
     /// The records.
     pub filter: RecordFilter,
+    /// The same for a request that continues records: their level and words count too.
+    pub with_earlier_parts: Predicate,
 }
 
 /// What a policy has done to some records.
@@ -47,8 +49,10 @@ impl StoragePolicy {
         message_of: MessageParser,
         decoded: &mut DecodedRequest,
         table_rows: &TableRows,
+        has_parts: bool,
     ) -> PolicyOutcome {
-        let dropped = self.drop_rules.iter().map(|rule| rule.apply(tenant, decoded)).collect();
+        let rules = self.drop_rules.iter();
+        let dropped = rules.map(|rule| rule.apply(tenant, decoded, has_parts)).collect();
         let redacted = self
             .redaction
             .is_on()
@@ -76,13 +80,14 @@ impl DropRule {
     }
 
     /// Removes the matching records, and returns their number.
-    fn apply(&self, tenant: &Tenant, decoded: &mut DecodedRequest) -> usize {
+    fn apply(&self, tenant: &Tenant, decoded: &mut DecodedRequest, has_parts: bool) -> usize {
         if self.tenant.as_ref().is_some_and(|own| own != tenant) {
             return 0;
         }
         let view = RecordsView::new(decoded.signal, &decoded.records);
         let all = Vec::from_iter(0..view.len() as u32);
-        let matching = self.filter.predicate().select_outside_keys(&view, &all);
+        let filter = if has_parts { &self.with_earlier_parts } else { self.filter.predicate() };
+        let matching = filter.select_outside_keys(&view, &all);
         if !matching.is_empty() {
             let mut is_kept = vec![true; decoded.records.num_rows()];
             matching.iter().for_each(|row| is_kept[*row as usize] = false);

@@ -502,9 +502,15 @@ impl IngestInner {
         note_result(&mut request, &continued, &formats);
         let valid = decoded.records.clone();
         let usable = valid.num_rows();
-        let policy = &settings.policy;
-        let outcome =
-            policy.apply(&request.tenant, ids, message_of_body, &mut decoded, &table_rows);
+        let (policy, has_parts) = (&settings.policy, !continued.is_empty());
+        let outcome = policy.apply(
+            &request.tenant,
+            ids,
+            message_of_body,
+            &mut decoded,
+            &table_rows,
+            has_parts,
+        );
         // Open rows count the records before some were dropped, and those are not redacted.
         let open = match decoded.records.num_rows() == usable {
             true => Some(&decoded.records),

@@ -12,7 +12,7 @@ use needle_web::source_query;
 const MARGIN: Duration = Duration::from_hours(24);
 
 /// Returns the keys of these settings, and stores them. A key that they lack is forgotten, because
-/// records no longer carry it.
+/// new records do not carry it.
 pub(super) fn note(
     store: &dyn MetadataStore,
     settings: &IngestSettings,

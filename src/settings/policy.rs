@@ -1,7 +1,7 @@
 //! Reads the settings of what is not stored: drop rules and redaction.
 
 use needle_ingest::{DropRule, Redaction, StoragePolicy};
-use needle_query::Query;
+use needle_query::{Query, with_earlier_parts};
 use needle_storage::model::Tenant;
 use serde::{Deserialize, Serialize};
 
@@ -27,10 +27,12 @@ impl DropTable {
             return Err("another rule has this name: rename one of them".to_owned());
         }
         let tenant = self.tenant.as_deref().map(Tenant::new).transpose();
+        let filter = Query::parse_filter(&self.query)?;
         Ok(DropRule {
             name: self.name.clone(),
             tenant: tenant.map_err(|error| error.to_string())?,
-            filter: Query::parse_filter(&self.query)?,
+            with_earlier_parts: with_earlier_parts(filter.predicate()),
+            filter,
         })
     }
 }

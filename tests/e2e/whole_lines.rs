@@ -278,6 +278,25 @@ fn a_chain_of_exceptions_gives_the_same_answers_wherever_it_is_cut() {
 }
 
 #[test]
+fn a_drop_rule_takes_the_later_parts_of_a_record_with_its_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("needle.toml");
+    let rule = |name, query| format!("[[drop]]\nname = '{name}'\nquery = '{query}'\n");
+    let rules = rule("calm", "service:shop -level:error") + &rule("noise", "level:debug");
+    std::fs::write(&path, rules).unwrap();
+    let server = Server::start_with(&["--config", path.to_str().unwrap()]);
+    for (service, level) in [("shop", "ERROR"), ("mail", "DEBUG")] {
+        let first = format!("2026-03-01 10:00:00,250 {level} failed\na.Gone: no card\n");
+        for part in [&*first, "\tat a.b(C.java:1)\n"] {
+            let path = format!("/api/v1/logs?service={service}&stream=a");
+            server.post(&path, "text/plain", part).expect(200);
+        }
+    }
+    let services = Vec::from_iter(server.search("*").into_iter().map(|it| it["service"].clone()));
+    assert_eq!(services, ["shop", "shop"]);
+}
+
+#[test]
 fn equal_events_of_one_second_are_no_retries() {
     let server = Server::start();
     for time in ["1772359200", "1772359201.25"] {

@@ -87,6 +87,13 @@ pub(crate) fn excluding_parts(filter: &Predicate) -> Option<Predicate> {
     })
 }
 
+/// A filter that tests each continuation together with the parts before it.
+pub fn with_earlier_parts(filter: &Predicate) -> Predicate {
+    let of_others = Predicate::And(vec![not(is_part()), filter.clone()]);
+    let of_continuations = Predicate::And(vec![is_part(), of_parts(filter, TestedParts::SoFar)]);
+    Predicate::Or(vec![of_others, of_continuations])
+}
+
 /// Whether a filter may find some parts of a record without the others.
 pub(crate) fn tells_parts_apart(filter: &Predicate) -> bool {
     filter.has_test(is_spread)

@@ -10,6 +10,7 @@ use super::ruby;
 use crate::lines::head::Head;
 use crate::lines::head::groups::is_ids;
 use crate::lines::head::shape::Token;
+use crate::open_records::EarlierPart;
 pub(crate) use crate::open_records::{Stage, Tail};
 use crate::severity::severity_of_word;
 
@@ -299,6 +300,12 @@ pub(crate) fn announces_level(message: &str, next: &str) -> bool {
         !word.contains(char::is_lowercase) && severity_of_word(word).is_some()
     });
     has_level && words.by_ref().take(2).all(is_name) && words.next().is_none()
+}
+
+/// Whether a record of an earlier request is the first of the two lines of `java.util.logging`, and
+/// a text is the second.
+pub(crate) fn awaits_level(earlier: &EarlierPart, text: &str) -> bool {
+    earlier.level.is_empty() && announces_level(&earlier.text, text)
 }
 
 /// `[7f3a9c1e-...] Processing by CartController#show`: Rails writes the time only into the first

@@ -66,7 +66,7 @@ impl<'t> InputReader<'_, '_, 't> {
             if end.is_cut && parts::goes_on(stamp, around.entry.time, text, self.times) {
                 return true;
             }
-            if join::detail_of(&earlier.head, text).is_some() || awaits_level(earlier, text) {
+            if join::detail_of(&earlier.head, text).is_some() || join::awaits_level(earlier, text) {
                 return true;
             }
             let is_part = match Tagged::of(text) {
@@ -464,12 +464,6 @@ impl<'t> InputReader<'_, '_, 't> {
             && !value.is_empty()
             && !value.contains(char::is_whitespace)
     }
-}
-
-/// Whether a record of an earlier request is the first of the two lines of `java.util.logging`, and
-/// a text is the second.
-pub(crate) fn awaits_level(earlier: &EarlierPart, text: &str) -> bool {
-    earlier.level.is_empty() && join::announces_level(&earlier.text, text)
 }
 
 /// Whether the envelope of a line has this level, or none.

@@ -8,7 +8,6 @@ use needle_storage::model::{
     AttributesBuilder, ENVELOPE_SUFFIX, ORIGINAL_KEY, SENDER_KEY, Severity, UnixNanos, ValueKind,
 };
 
-use super::joining::awaits_level;
 use super::reader::LineReader;
 use crate::line_formats::SourceCounts;
 use crate::lines::envelope::pod_names::PodNames;
@@ -112,7 +111,7 @@ impl<'t> Record<'t> {
         self.entry.level = None;
         let mut own = Tagged::of(&text).map(|it| it.text).or(join::detail_of(&earlier.head, &text));
         if let Some((word, message)) =
-            text.split_once(": ").filter(|_| awaits_level(&earlier, &text))
+            text.split_once(": ").filter(|_| join::awaits_level(&earlier, &text))
         {
             let level =
                 |it: Level<'_>| Level { severity: it.severity, text: word.to_owned().into() };
