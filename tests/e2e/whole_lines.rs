@@ -286,7 +286,7 @@ fn a_drop_rule_takes_the_later_parts_of_a_record_with_its_first() {
     std::fs::write(&path, rules).unwrap();
     let server = Server::start_with(&["--config", path.to_str().unwrap()]);
     for (service, level) in [("shop", "ERROR"), ("mail", "DEBUG")] {
-        let first = format!("2026-03-01 10:00:00,250 {level} failed\na.Gone: no card\n");
+        let first = format!("2026-03-01 10:00:00,250 {level} failed\n\tat a.b(C.java:2)\n");
         for part in [&*first, "\tat a.b(C.java:1)\n"] {
             let path = format!("/api/v1/logs?service={service}&stream=a");
             server.post(&path, "text/plain", part).expect(200);

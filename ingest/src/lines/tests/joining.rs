@@ -285,8 +285,11 @@ fn assert_parts_of(whole: &Log, parts: &[Log], case: &str) {
     let expected = attribute(whole, "exception.type");
     let of_last = attribute(last, "exception.type").or_else(|| attribute(last, "error.type"));
     assert_eq!(of_last, expected, "{case}");
-    let with_exception = parts.iter().filter(|part| attribute(part, "exception.type").is_some());
-    assert_eq!(with_exception.count(), usize::from(expected.is_some()), "{case}");
+
+    // An earlier part may name an earlier exception of a chain.
+    let named = Vec::from_iter(parts.iter().filter_map(|part| attribute(part, "exception.type")));
+    assert_eq!(named.last(), expected.as_ref(), "{case}");
+    assert!(named.windows(2).all(|pair| pair[0] != pair[1]), "{case}");
 }
 
 #[test]
