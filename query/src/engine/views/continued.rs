@@ -12,7 +12,7 @@ use needle_storage::model::{
     CONTINUES_KEY, EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, MESSAGE_KEY, RecordId, RecordsView,
     STACK_TRACE_KEY, Signal, UnixNanos, column,
 };
-use needle_storage::predicate::{Field, FieldTest, Predicate};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate};
 use twox_hash::XxHash3_64;
 
 use crate::engine::context::QueryContext;
@@ -224,7 +224,9 @@ pub(in crate::engine) fn parts_at(
     let (start, end) = (Some(time), Some(time.saturating_add_signed(1)));
     let mut parts = BTreeMap::new();
     let moment = Scope { query: Query::default(), start, end };
-    scan_texts(context, moment, Predicate::Signal(Signal::Logs), |view, row| {
+    let of_service = Predicate::compare(Field::Service, Comparison::Equal, service);
+    let logs = Predicate::And(vec![Predicate::Signal(Signal::Logs), of_service]);
+    scan_texts(context, moment, logs, |view, row| {
         if view.service(row) == service {
             parts.insert(view.record_id(row), Part::of_any(view, row));
         }
