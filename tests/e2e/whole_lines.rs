@@ -167,7 +167,9 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
     send("api", "P", "card for ");
     send("api", "F", &format!(r#"ann","request_id":"{ID}"}}"#));
     send("job", "P", "2026-03-01 10:00:00,250 WARN queue is fu");
-    send("job", "F", "ll request_id=job-4711-7f3a");
+    let rest = ["ll request_id=job-4711-7f3a", "\tat a.d(E.java:2)"];
+    let rest = rest.map(|text| format!("2026-03-01T10:00:00.250000000Z stdout F {text}\n"));
+    server.post("/api/v1/logs?service=job", "text/plain", rest.concat()).expect(200);
     send("mail", "P", "2026-03-01 10:00:00,250 WA");
     send("mail", "F", "RN bounced");
     send("mail", "F", "");
@@ -215,6 +217,7 @@ fn filters_groups_and_deletions_take_the_parts_of_a_record_for_one() {
         "charge failed\na.PayException: failed\n\tat a.b(C.java:1)\nCaused by: a.Gone: deadlock";
     assert_eq!([body("charge"), body("deadlock")], [whole; 2]);
     assert_eq!(body("service:api level:error"), "no card for ann");
+    assert_eq!(body("service:job level:warn"), "queue is full\n\tat a.d(E.java:2)");
     let groups = ["service:shop", "charge", "deadlock"].map(|query| {
         let errors = server.get("/api/v1/errors", &[("q", query)]).expect(200);
         (errors["total"].clone(), errors["groups"][0]["id"].clone())

@@ -232,11 +232,12 @@ impl<'t> Record<'t> {
     fn line<'r>(&'r self, input: &'r Input<'_>, sent: Option<&'r str>) -> Cow<'r, str> {
         let message = input.message(self.lines.first.number);
         let merged = self.merged.as_deref().filter(|_| self.lines.more.is_empty());
+        let cut_start = self.earlier.as_ref().and_then(|it| it.cut_line.as_deref()).unwrap_or("");
         match (&self.member, sent) {
             (Some(member), _) => Cow::Borrowed(member.as_str()) + self.app_line(input),
             // A client of Loki has queries for the line that it pushed.
             (_, Some(sent)) if message.kind == Kind::Entry || self.is_bare(message) => sent.into(),
-            _ => merged.map_or_else(|| self.app_line(input), Cow::Borrowed),
+            _ => merged.map_or_else(|| Cow::from(cut_start) + self.app_line(input), Cow::Borrowed),
         }
     }
 
