@@ -56,5 +56,5 @@ pub use output::ui_link::{encoded, journey_link, page_link};
 pub use response::*;
 pub use search::query_ids::certain_ids;
 pub use search::warnings::misreading;
-pub use search::whole_records::with_earlier_parts;
+pub use search::whole_records::{reader_filter_with_earlier_parts, with_earlier_parts};
 pub use services::span_metrics::{Counts, LATENCY_BOUNDS_S, SpanMetrics};

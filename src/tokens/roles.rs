@@ -1,6 +1,6 @@
 //! Defines what clients may do: named roles, and the sum of several.
 
-use needle_query::{Query, RecordFilter, misreading};
+use needle_query::{Query, RecordFilter, misreading, reader_filter_with_earlier_parts};
 use needle_storage::model::Tenant;
 use needle_web::{AuditEvent, Identity, Role};
 use serde::{Deserialize, Serialize};
@@ -68,7 +68,7 @@ impl Grant {
 fn parse_filter(text: &str) -> Result<RecordFilter, String> {
     let filter = Query::parse_reader_filter(text)?;
     let query = Query::parse(filter.text()).map_err(|error| error.to_string())?;
-    misreading(&query).map_or(Ok(filter), Err)
+    misreading(&query).map_or(Ok(reader_filter_with_earlier_parts(filter)), Err)
 }
 
 /// What a client may do.

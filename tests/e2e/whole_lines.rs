@@ -6,6 +6,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
+use crate::guard::{as_caller, token_with};
 use crate::harness::{Process, Server, finish, json_lines, metric, needle, poll, stdout_of};
 
 const ID: &str = "5b0d58aa-0fd6-4a52-9d20-6f7a2b1d9c22";
@@ -297,6 +298,24 @@ fn a_drop_rule_takes_the_later_parts_of_a_record_with_its_first() {
     }
     let services = Vec::from_iter(server.search("*").into_iter().map(|it| it["service"].clone()));
     assert_eq!(services, ["shop", "shop"]);
+}
+
+#[test]
+fn a_token_sees_the_later_parts_of_a_record_only_with_its_first() {
+    let server = Server::start();
+    for (service, head) in [("shop", "ERROR failed"), ("mail", "DEBUG secret")] {
+        let first = format!("2026-03-01 10:00:00,250 {head}\n\tat a.b(C.java:2)\n");
+        for part in [&*first, "\tat a.b(C.java:1)\n"] {
+            let path = format!("/api/v1/logs?service={service}&stream=a");
+            server.post(&path, "text/plain", part).expect(200);
+        }
+    }
+    for filter in ["-level:debug", "-secret", "level:error"] {
+        let token = token_with(&server, &["--scope=read", &format!("--filter={filter}")]);
+        let found = as_caller(&server, "GET", "/api/v1/search?start=0", &token).expect(200);
+        let services = found["records"].as_array().unwrap().iter().map(|it| &it["service"]);
+        assert_eq!(Vec::from_iter(services), ["shop", "shop"], "{filter}");
+    }
 }
 
 #[test]

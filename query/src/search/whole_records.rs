@@ -9,7 +9,7 @@
 
 use needle_storage::model::conventions::EXCEPTION_TYPE;
 use needle_storage::model::{EARLIER_LEVEL_KEY, EARLIER_TEXT_KEY, Severity};
-use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, TextTest};
+use needle_storage::predicate::{Comparison, Field, FieldTest, Predicate, RecordFilter, TextTest};
 
 use crate::language::lowercase_words;
 
@@ -92,6 +92,14 @@ pub fn with_earlier_parts(filter: &Predicate) -> Predicate {
     let of_others = Predicate::And(vec![not(is_part()), filter.clone()]);
     let of_continuations = Predicate::And(vec![is_part(), of_parts(filter, TestedParts::SoFar)]);
     Predicate::Or(vec![of_others, of_continuations])
+}
+
+/// The filter of a reader, which hides a continuation if it hides the parts before it.
+pub fn reader_filter_with_earlier_parts(filter: RecordFilter) -> RecordFilter {
+    if !tells_parts_apart(filter.predicate()) {
+        return filter;
+    }
+    RecordFilter::new(filter.text(), with_earlier_parts(filter.predicate()))
 }
 
 /// Whether a filter may find some parts of a record without the others.
