@@ -481,6 +481,18 @@ impl FoundIds {
         }
     }
 
+    /// Takes such an id from the start of a message, if a logger has written it there:
+    /// `http [ID] - text`.
+    pub(crate) fn take_rest_of_head(&mut self, message: &str) {
+        const BYTES_MAX: usize = 96;
+        let start = &message[..message.floor_char_boundary(BYTES_MAX)];
+        let Some(end) = memchr::memchr(b']', start.as_bytes()) else { return };
+        let (head, rest) = message.split_at(end + 1);
+        if (rest.starts_with(" - ") || rest.starts_with(": ")) && head.split(' ').count() <= 3 {
+            self.take_head(head);
+        }
+    }
+
     /// Takes a request id that the format of a source names, unless a pattern has found it.
     pub(crate) fn take_of_format(&mut self, id: &str) {
         let is_known = self.requests.iter().any(|(.., known)| known.ends_with(id))

@@ -15,7 +15,8 @@ use regex::Regex;
 
 /// The key of a bare number behind a request, such as nginx's `$request_time`.
 pub(crate) const LAST_NUMBER: &str = "last_number";
-/// The key of the last word behind a request, such as nginx's `$request_id`.
+/// The key of the last word behind a request, such as nginx's `$request_id`, or else of an id that
+/// HAProxy has captured.
 pub(crate) const LAST_WORD: &str = "last_word";
 
 /// A request stands within so many bytes of a message.
@@ -82,7 +83,8 @@ impl<'t> RequestText<'t> {
             last_word: behind
                 .last()
                 .copied()
-                .filter(|word| message.trim_end_matches(['"', ' ']).ends_with(word)),
+                .filter(|word| message.trim_end_matches(['"', ' ']).ends_with(word))
+                .or_else(|| request.and(captured_id(message))),
         }
     }
 
@@ -99,6 +101,16 @@ impl<'t> RequestText<'t> {
             _ => None,
         }
     }
+}
+
+/// A long hexadecimal value among the headers that HAProxy writes before the request, as in
+/// `{a|b} {c} "GET /` (HAProxy 2.6, configuration manual, 8.2.3).
+fn captured_id(message: &str) -> Option<&str> {
+    let (_, headers) = message.split_once("} \"")?.0.split_once('{')?;
+    let is_id = |value: &&str| {
+        value.len() >= 16 && value.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+    };
+    headers.split(['{', '}', '|']).find(is_id)
 }
 
 /// Cuts a text at blanks, quotes and brackets, and behind labels such as `status=`.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use needle_storage::model::UnixNanos;
+use needle_storage::model::conventions::STATUS;
 
 use super::table::{Column, Table};
 use super::{count_distinct, is_share};
@@ -41,20 +42,37 @@ pub(super) fn learn(table: &Table, finder: &IdFinder, learned: &mut LearnedForma
             && column.has_share(90, |text| !text.contains(' ') && text.len() > 3)
     };
     let mut keys = Vec::from_iter(others().filter(is_named).map(|column| column.key.as_str()));
-    let has_ids = !keys.is_empty()
-        || table.columns.iter().any(|it| is_known(&it))
-        || table.rows.iter().any(|row| row.has_id);
+    let with_ids =
+        Vec::from_iter(table.columns.iter().filter(is_known).chain(others().filter(is_named)));
+    let has_id =
+        |row: usize| table.rows[row].has_id || with_ids.iter().any(|it| it.value_in(row).is_some());
+    let has_ids = (0..table.rows.len()).any(has_id);
+
+    // The access lines of a process often come from another logger, with the id in another place.
+    let statuses = Vec::from_iter(table.columns.iter().filter(|column| STATUS.has(&column.key)));
+    let is_of_access_lines = |column: &Column| {
+        is_share(90, &column.values, |(row, _)| {
+            let has_status = statuses.iter().any(|status| status.value_in(*row).is_some());
+            (table.rows[*row].has_request || has_status) && !has_id(*row)
+        })
+    };
 
     let are_ids = |column: &&Column| {
         let values = column.values.iter().map(|(row, text)| (text.as_str(), table.rows[*row].time));
         column.has_share(90, is_random) && behave_like_ids(values)
     };
-    for column in others().filter(|_| !has_ids).filter(are_ids) {
-        // The id of a record itself is in one line.
+    let mut has_guess = false;
+    for column in others().filter(|it| !has_ids || is_of_access_lines(it)).filter(are_ids) {
+        // The id of a record itself is in one line, and so is that of a request in an access log.
         let recurs = 10 * count_distinct(column.texts()) <= 7 * column.values.len();
         let names = [&ID_WORDS[..], &OF_WORK].concat();
         let may_be_of_request = column.words.is_only(&names) && !column.words.is_nested();
-        if keys.is_empty() && (column.key == LAST_WORD || recurs && may_be_of_request) {
+        let is_of_request =
+            column.key == LAST_WORD || column.key == "id" && is_of_access_lines(column);
+        // Rails and Sidekiq write the id of a request among the tags, beside that of a job.
+        let is_tag = recurs && column.key == "tags";
+        if is_tag || !has_guess && (is_of_request || recurs && may_be_of_request) {
+            has_guess = true;
             let guess =
                 format!("id_key: only its values show that `{}` is a request id", column.key);
             learned.guesses.push(guess);

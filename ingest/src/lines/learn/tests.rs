@@ -172,6 +172,22 @@ fn an_id_without_a_telling_key_is_a_guess_and_one_that_lasts_is_none() {
 }
 
 #[test]
+fn access_lines_and_jobs_have_their_request_ids_in_places_of_their_own() {
+    let own = r#"{"time":"2026-12-01T10:00:#Z","msg":"paid","request_id":"%"}"#;
+    for template in [
+        r#"10.0.0.1 - - [01/Dec/2026:10:00:# +0000] "GET /a HTTP/1.1" 200 9 "-" "node" %"#,
+        r#"{"time":"2026-12-01T10:00:#Z","id":"%","method":"GET","uri":"/a","status":200}"#,
+        r#"10.0.0.1:9 [01/Dec/2026:10:00:#.915] www a/b 0/0/0/1/1 200 3 - - ---- 2/2/1/0/0 0/0 {x|%} "GET /a HTTP/1.1""#,
+    ] {
+        let logs = logs(&lines(&format!("{own}\n{template}")));
+        assert_eq!(logs[1].common.request_ids, ["9e3779b97f4a7c15"], "{template}");
+    }
+
+    let job = "2026-12-01T10:00:#.511Z pid=7 tid=5ca class=Job jid=ff%00 tags=% INFO: start";
+    assert!(logs(&lines(job))[0].common.request_ids.contains(&"9e3779b97f4a7c15".to_owned()));
+}
+
+#[test]
 fn a_line_that_frames_of_ruby_follow_is_an_exception() {
     let body = "app.rb:9:in `load': no database (ConfigError)\n\tfrom bin/web:3:in `<main>'";
     assert_eq!(attribute(&logs(body)[0], "exception.type").as_deref(), Some("ConfigError"));

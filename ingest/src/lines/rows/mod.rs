@@ -453,6 +453,7 @@ impl<'d> LogAppender<'d> {
             (Some(read), _) => {
                 finder.body(read.searched, &mut found);
                 found.take_head(read.head);
+                found.take_rest_of_head(read.message);
             }
             (None, Some((ValueKind::String, text))) if raw.is_body_staged => {
                 // A message in JSON may spell its ids with escapes.

@@ -199,6 +199,10 @@ fn an_id_in_the_head_counts_and_a_checksum_in_the_message_does_not() {
         id
     );
     assert_eq!(trace_of(format!("2026-12-01 10:00:00.100 INFO c.e.Order - md5 is [{id}]")), None);
+    assert_eq!(
+        trace_of(format!("[2026-12-01T10:00:00.100] [INFO] http [{id}] - paid")).unwrap(),
+        id
+    );
     let line = format!("2026-12-01 10:00:00.100 [TID: {id}.55.17961192001000001] INFO paid");
     assert_eq!(one(&line).common.request_ids, [format!("{id}.55.17961192001000001")]);
 }
