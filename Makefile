@@ -1,7 +1,7 @@
 # `make help` lists what there is. Every target can be run again.
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install dist lint check test soak interop bench docs readme record tools
+.PHONY: help run build install dist lint check test soak interop bench docs weights readme record tools
 CARGO ?= cargo
 SEED ?= 1
 PREFIX ?= /usr/local
@@ -83,6 +83,9 @@ bench: ## writes the tables of docs/performance.md; IN=quick compares with the l
 docs: tools ## generates the pages of settings and metrics, the sample settings, OpenAPI and the license notices
 	python3 deploy/licenses/generate.py
 	@UPDATE_DOCS=1 $(RUNNER) test _is_current
+
+weights: ## fits the weights of the call model again, in 15 minutes and 8 GiB; run it after a change of its signals
+	FIT_WEIGHTS=1 $(CARGO) test --locked --release -p needle-stitch --lib the_weights_suit
 
 readme: tools build ## takes the screenshot and the terminal output of the README from the demo
 	node web/ui/e2e/readme.mjs "$(DEV_PROGRAM)"

@@ -372,6 +372,7 @@ fn query_engine(
     registry: &mut Registry,
 ) -> Result<(QueryEngine, axum::Router), ConfigError> {
     let mut engine = QueryEngine::with_settings(store.clone(), settings.query.clone(), registry);
+    engine.stated_calls().set_of_settings(settings.stated_calls());
     engine.isolate_statements(statement_process::program()?);
     let mut tasks = axum::Router::new();
     if settings.roles().query && peers.advertised.is_some() {

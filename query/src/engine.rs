@@ -50,10 +50,12 @@ use crate::error::QueryError;
 use crate::journey::cache::JourneyCache;
 use crate::journey::late_ids::{LateIdKey, LateIdKeys};
 use crate::journey::neighbors::NeighborCache;
+use crate::journey::stated_calls::StatedCalls;
 use crate::language::Query;
 use crate::limits::{LISTED_JOURNEY_BYTES_MAX, TIMEOUT_RESERVE_SHARE};
 use crate::output::completeness::completeness;
 use crate::output::table::Table;
+use crate::response::StatedCall;
 use crate::response::{
     CompareAnswer, CompareRequest, CountAnswer, FieldValuesAnswer, FieldValuesRequest,
     FieldsAnswer, GraphAnswer, HistogramAnswer, HistogramRequest, PatternsAnswer, PatternsRequest,
@@ -71,6 +73,7 @@ use deadline::AskedRange;
 pub use memory::AnswerMemory;
 use memory::QueryMemory;
 use metrics::Metrics;
+use needle_storage::MetadataError;
 use probes::ProbeBudget;
 use run::{internal_error, outcome};
 pub use sql::serve_statement;
@@ -130,6 +133,7 @@ pub struct QueryEngine {
     /// The limit of its journeys, if they are the entries of a list.
     listed_limit: Option<JourneyLimit>,
     late_id_keys: Arc<LateIdKeys>,
+    stated_calls: Arc<StatedCalls>,
 }
 
 impl QueryEngine {
@@ -166,6 +170,7 @@ impl QueryEngine {
             filter: None,
             listed_limit: None,
             late_id_keys: Arc::default(),
+            stated_calls: Arc::default(),
         }
     }
 
@@ -173,6 +178,21 @@ impl QueryEngine {
     /// these keys became ids.
     pub fn set_late_id_keys(&self, keys: Vec<LateIdKey>) {
         self.late_id_keys.set(keys);
+    }
+
+    /// The calls that users have stated for the journeys of this engine and its clones.
+    pub fn stated_calls(&self) -> &StatedCalls {
+        &self.stated_calls
+    }
+
+    /// [`StatedCalls::save`] in its store. Blocks.
+    pub fn save_stated_call(
+        &self,
+        tenant: &Tenant,
+        call: &StatedCall,
+        is_kept: bool,
+    ) -> Result<Result<(), String>, MetadataError> {
+        self.stated_calls.save(&*self.store.metadata(), tenant, call, is_kept)
     }
 
     /// The same engine for a client that waits so long from now on, and accepts a partial answer.

@@ -29,6 +29,7 @@ pub use engine::{
 };
 pub use error::QueryError;
 pub use journey::late_ids::LateIdKey;
+pub use journey::stated_calls::StatedCalls;
 pub use language::{
     AttributeScope, ExemplarTargets, KnownKeys, LabelPlan, LogQl, LokiEntry, LokiSeries,
     SampleTimes, SpanAttribute, TempoExemplar, TempoSeries, TraceQl, attribute_condition,

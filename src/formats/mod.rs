@@ -13,6 +13,8 @@ use needle_storage::{MetadataError, Store};
 use needle_web::{FormatError, LineFormats, source_query};
 use serde::{Deserialize, Serialize};
 
+use crate::settings::Settings;
+
 /// The formats of one server. Its methods block.
 pub(crate) struct Formats {
     pub(crate) exchange: FormatExchange,
@@ -58,7 +60,13 @@ impl Formats {
         self.exchange.read()?;
         let keys = late_ids::note(&*self.store.metadata(), &self.exchange.settings())?;
         self.engine.set_late_id_keys(keys);
-        Ok(())
+        self.engine.stated_calls().read(&*self.store.metadata())
+    }
+
+    /// Takes what may change in the settings file without a restart.
+    pub(crate) fn reload(&self, settings: &Settings) {
+        self.exchange.reload(settings.ingest.clone());
+        self.engine.stated_calls().set_of_settings(settings.stated_calls());
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keeps the formats, the drop rules and the redaction of a node up to date.
+//! Keeps the formats, the stated calls, the drop rules and the redaction of a node up to date.
 //!
 //! Each second it looks at the settings file, and exchanges formats with the metadata store.
 
@@ -94,14 +94,14 @@ impl SettingsFile {
             }
         };
         let Ok(settings) = loaded.inspect_err(|problem| {
-            tracing::error!("the earlier formats, drop rules and redaction stay: {problem}");
+            tracing::error!("the earlier formats, calls, drop rules and redaction stay: {problem}");
         }) else {
             return false;
         };
 
-        formats.exchange.reload(settings.ingest.clone());
+        formats.reload(&settings);
         let who = format!("file {}", self.file.path.display());
-        let what = "line formats, drop rules and redaction; other settings need a restart";
+        let what = "line formats, calls, drop rules and redaction; other settings need a restart";
         AuditEvent::new("settings.reload", &who, None, what.to_owned()).log();
         settings.log_policy();
         true

@@ -21,6 +21,7 @@ use crate::tokens::AccessSettings;
 
 mod access;
 mod alerts;
+mod calls;
 mod cluster;
 mod effective;
 mod flags;
@@ -32,6 +33,7 @@ mod service;
 mod sources;
 
 pub(crate) use alerts::{AlertSettings, Destination, MessageFormat};
+pub(crate) use calls::CallTable;
 pub(crate) use cluster::PeerListener;
 pub(crate) use effective::{EffectiveSetting, effective};
 pub(crate) use flags::ServeFlags;
@@ -168,6 +170,9 @@ pub(crate) struct Settings {
     /// Records that the server accepts and does not store, also written as `[[drop]]`. A rule may
     /// have a `tenant`. Example: `[{ name = "probes", query = "url.path:/healthz" }]`.
     pub(crate) drop: Vec<policy::DropTable>,
+    /// Calls between services, for the trees of journeys, also written as `[[calls]]`. A call may
+    /// have `never = true` and a `tenant`. Example: `[{ from = "api", to = "accounts" }]`.
+    pub(crate) calls: Vec<CallTable>,
     /// The file with alert rules. It is reloaded when it changes. Example:
     /// `"/etc/needle/rules.toml"`.
     pub(crate) alert_rules: Option<PathBuf>,
@@ -257,6 +262,7 @@ impl Default for Settings {
             redact_keys: Vec::new(),
             redact_patterns: Vec::new(),
             drop: Vec::new(),
+            calls: Vec::new(),
             alert_rules: None,
             alertmanager: Vec::new(),
             insecure_listen: None,
@@ -383,6 +389,7 @@ impl Settings {
             self.storage.check_disk_limit().map_err(ConfigError)?;
         }
         self.ingest.policy = self.policy().map_err(ConfigError)?;
+        self.check_calls().map_err(ConfigError)?;
         self.oidc_groups()?;
         self.compose_cluster()?;
         self.server.check().map_err(|problem| ConfigError(format!("server.{problem}")))?;

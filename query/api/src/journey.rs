@@ -232,15 +232,19 @@ pub struct Inference {
     pub reason: String,
     /// The probability that the position is correct, from 0 to 1.
     pub confidence: f64,
-    /// The ids of the nodes that are equally likely parents, most likely first. The node is then
-    /// below their common ancestor. Empty if the parent is certain enough.
+    /// The ids of the nodes that may be the parent, most likely first. The node is then below an
+    /// ancestor that is certain. Empty if the parent is certain enough.
     pub candidates: Vec<String>,
+    /// What the logs lack to settle an uncertain parent: `api logs no duration`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub lack: Option<String>,
 }
 
 impl Inference {
     /// An inference with one parent.
     pub fn of(reason: String, confidence: f64) -> Inference {
-        Inference { reason, confidence, candidates: Vec::new() }
+        Inference { reason, confidence, candidates: Vec::new(), lack: None }
     }
 
     /// The reason for a parent. `subject` is the sentence that says why no record names it, if any.

@@ -22,6 +22,7 @@ mod remark;
 mod row;
 mod search;
 mod services;
+mod stated_calls;
 pub mod time;
 mod tree;
 mod value;
@@ -46,6 +47,7 @@ pub use remark::*;
 pub use row::*;
 pub use search::*;
 pub use services::*;
+pub use stated_calls::*;
 pub use tree::*;
 pub use why::*;
 

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use needle_storage::model::conventions::{
     CUSTOMER, DATABASE_SYSTEM, EXCEPTION_KEYS, EXCEPTION_MESSAGE, EXCEPTION_TYPE, HOST, INSTANCE,
-    MACHINE, POD, STACK_TRACE, STATEMENT, STATUS, VERSION, ZONE,
+    MACHINE, POD, STACK_TRACE, STATEMENT, STATUS, URL, VERSION, ZONE,
 };
 use needle_storage::model::failure::{FailedResponse, FailureReader};
 use needle_storage::model::labels::{LabelSource, LabelSourceReader};
@@ -19,8 +19,10 @@ use super::causes::{Failure, FailureKind, FailureSign, Name, Names, Process};
 use super::error_text::{self, Address, kind_of_host};
 use crate::output::record_error::RecordError;
 use crate::response::CulpritKind;
-use crate::stitch::URL_KEYS;
 use crate::stitch::peer_names::authority_of;
+
+/// Attributes of a log record with the URL of a call.
+const URL_KEYS: [&str; 3] = [URL.standard[0], URL.standard[1], "url"];
 
 pub(super) const COLUMNS: [&str; 12] = [
     column::RECORD_ID,

@@ -21,6 +21,7 @@ use crate::journey::neighbors::{Learned, NeighborCache, NeighborReader};
 use crate::journey::{self, bulk};
 use crate::language::Query;
 use crate::limits::{BULK_GRAPH_BYTES_MAX, JOURNEY_RECORD_BYTES, LISTED_JOURNEY_BYTES_MAX};
+use crate::response::StatedCall;
 use crate::rollups::reader::Visit;
 use crate::search::query_ids::add_carried_words;
 use crate::search::skipped::SkippedRecords;
@@ -49,6 +50,7 @@ pub(super) struct QueryContext {
     /// What the records of its journeys count as.
     journeys_are: Held,
     late_id_keys: Vec<LateIdKey>,
+    pub(super) stated_calls: Arc<[StatedCall]>,
     found_parts: FoundParts,
     pub(super) report: Report,
     pub(super) deadline: Option<Instant>,
@@ -76,6 +78,7 @@ impl QueryContext {
             journey_limit: JourneyLimit::default(),
             journeys_are: Held::Work,
             late_id_keys: Vec::new(),
+            stated_calls: Arc::default(),
             found_parts: FoundParts::First,
             report,
             deadline: None,
@@ -369,7 +372,7 @@ impl NeighborReader for QueryContext {
 
     fn reusable(&self, question: &str, predicate: &Predicate) -> ReusableResults<'_> {
         let hidden_from = self.hides_records().then_some(self.until.0);
-        self.snapshot.reusable(&(question, hidden_from), predicate)
+        self.snapshot.reusable(&(question, hidden_from, &*self.stated_calls), predicate)
     }
 
     fn on_snapshot(&self, snapshot: Snapshot) -> QueryContext {
@@ -378,6 +381,10 @@ impl NeighborReader for QueryContext {
 
     fn for_list(self) -> QueryContext {
         QueryContext { journey_limit: self.journey_limit.at_most(LISTED_JOURNEY_BYTES_MAX), ..self }
+    }
+
+    fn stated_calls(&self) -> &[StatedCall] {
+        &self.stated_calls
     }
 
     fn is_cancelled(&self) -> bool {

@@ -36,7 +36,8 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
+        let key = CacheKey::of(tenant, &request, &limit, &self.stated_calls);
+        let late = self.late_id_keys.of(tenant);
         self.run("journey", tenant, move |context| {
             page_of(&context.for_journey(&limit, &late), &cache, &key, &request)
         })
@@ -50,7 +51,8 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<Journey>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
+        let key = CacheKey::of(tenant, &request, &limit, &self.stated_calls);
+        let late = self.late_id_keys.of(tenant);
         self.run("journey", tenant, move |context| {
             // They are not cached with the tree, because a deletion of them leaves it intact.
             let mut journey = page_of(&context.for_journey(&limit, &late), &cache, &key, &request)?;
@@ -73,7 +75,8 @@ impl QueryEngine {
         request: JourneyRequest,
     ) -> Result<Option<(Journey, String)>, QueryError> {
         let (cache, limit) = (self.journey_cache.clone(), self.journey_limit());
-        let (key, late) = (CacheKey::of(tenant, &request, &limit), self.late_id_keys.of(tenant));
+        let key = CacheKey::of(tenant, &request, &limit, &self.stated_calls);
+        let late = self.late_id_keys.of(tenant);
         self.run("journey", tenant, move |context| {
             let context = context.for_journey(&limit, &late);
             if let Some(same) = cache.get_fresh(&key, &context.snapshot) {

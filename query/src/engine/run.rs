@@ -188,6 +188,7 @@ impl Run {
                     executor,
                 );
                 context.deadline = engine.deadline;
+                context.stated_calls = engine.stated_calls.of(tenant);
                 context.memory = Some(memory.clone());
                 let bytes_max = engine.response_bytes_max() / BULK_JOURNEY_SHARE;
                 context.journey_limit = JourneyLimit::default().at_most(bytes_max);

@@ -8,7 +8,9 @@ use needle_storage::Snapshot;
 use needle_storage::model::Tenant;
 use parking_lot::Mutex;
 
+use crate::journey::stated_calls::StatedCalls;
 use crate::journey::{JourneyOutline, is_intact_in};
+use crate::response::StatedCall;
 use crate::response::cursor::JourneySnapshot;
 use crate::response::{CompletenessState, JourneyRequest};
 use crate::stitch::JourneyLimit;
@@ -25,16 +27,23 @@ pub(crate) struct CacheKey {
     corrected: bool,
     /// The limit of the journey.
     bytes_max: usize,
+    stated_calls: Arc<[StatedCall]>,
 }
 
 impl CacheKey {
-    pub(crate) fn of(tenant: &Tenant, request: &JourneyRequest, limit: &JourneyLimit) -> CacheKey {
+    pub(crate) fn of(
+        tenant: &Tenant,
+        request: &JourneyRequest,
+        limit: &JourneyLimit,
+        stated: &StatedCalls,
+    ) -> CacheKey {
         CacheKey {
             tenant: tenant.clone(),
             id: request.id.clone(),
             inferred: request.inferred,
             corrected: request.corrected,
             bytes_max: limit.bytes_max(),
+            stated_calls: stated.of(tenant),
         }
     }
 }

@@ -15,9 +15,10 @@ use needle_storage::{Coverage, ReadError, ReusableResult, Search};
 
 use super::background::KindFilter;
 use super::bulk::{self, BulkReader, Detail, opening_id};
+use super::call_models::CallModels;
 use super::neighbors::NeighborReader;
 use super::{first_error, title};
-use crate::journey::{self, JourneyOutline, SearchReader, ids_of};
+use crate::journey::{JourneyOutline, SearchReader, ids_of};
 use crate::limits::{
     JOURNEYS_LIMIT_MAX, JOURNEYS_SCAN_RECORDS, JOURNEYS_SCAN_RECORDS_MAX, JOURNEYS_SKIPPED_MAX,
 };
@@ -209,9 +210,10 @@ pub(crate) fn page_of<'a>(
     let mut coverage = kinds.finish(coverage);
     let known = read.reusable("listed journeys", &Predicate::All);
     let mut journeys = Vec::new();
-    let mut limits = Vec::new();
+    let (mut limits, mut models) = (Vec::new(), CallModels::default());
     for id in ids {
-        let compute = |snapshot| Listed::read(&read.on_snapshot(snapshot).for_list(), id, now);
+        let compute =
+            |snapshot| Listed::read(&read.on_snapshot(snapshot).for_list(), &mut models, id, now);
         let listed = known.get_or_compute(id, |_| true, compute, &|| read.is_cancelled())?;
         let Listed { summary, failures, limit } = Arc::unwrap_or_clone(listed);
         coverage.add_failures(failures);
@@ -252,9 +254,14 @@ impl ReusableResult for Listed {
 }
 
 impl Listed {
-    fn read(read: &impl SearchReader, id: &str, now: UnixNanos) -> Result<Listed, ReadError> {
+    fn read(
+        read: &impl NeighborReader,
+        models: &mut CallModels,
+        id: &str,
+        now: UnixNanos,
+    ) -> Result<Listed, ReadError> {
         let options = StitchOptions { inferred: true, corrected: false, now };
-        let Some(outline) = journey::outline(read, id, options, 0)? else {
+        let Some(outline) = models.outline(read, id, options)? else {
             return Ok(Listed::default());
         };
         let JourneyOutline { journey, failures, cut, .. } = outline;

@@ -6,15 +6,17 @@
 pub(crate) mod background;
 pub(crate) mod bulk;
 pub(crate) mod cache;
+pub(crate) mod call_models;
+mod call_sample;
 pub(crate) mod first_error;
 pub(crate) mod late_ids;
 pub(crate) mod list;
 pub(crate) mod mentions;
-pub(crate) mod neighbor_calls;
 pub(crate) mod neighbor_clocks;
 pub(crate) mod neighbors;
 pub(crate) mod records;
 pub(crate) mod slowest;
+pub(crate) mod stated_calls;
 mod title;
 
 use std::collections::HashSet;
@@ -29,9 +31,7 @@ use crate::error::QueryError;
 use crate::limits::{PAGE_LOGS_MAX, PAGE_NODES_DEFAULT};
 use crate::response::cursor::{self, CursorTree, JourneySnapshot, NodePosition};
 use crate::response::{Journey, JourneyRequest};
-pub(crate) use crate::stitch::{
-    JourneyOutline, JourneyReader, outline, read_collected, read_copies,
-};
+pub(crate) use crate::stitch::{JourneyOutline, JourneyReader, read_collected, read_copies};
 use crate::stitch::{LOG_KEYS, NodeRecords, PageEnd, RecordVisitor, SPAN_KEYS, filled};
 
 /// What a search for journeys reads from.
@@ -204,6 +204,7 @@ mod tests {
 
     use super::*;
     use crate::response::CompletenessState;
+    use crate::stitch::outline;
     use crate::stitch::test_records::{Shop, checkout, options, trace};
 
     const SNAPSHOT: JourneySnapshot =

@@ -14,7 +14,7 @@ use needle_storage::model::{CanonicalId, UnixNanos, column};
 use needle_storage::predicate::{Comparison, Field, FieldTest, Literal, Predicate};
 use needle_storage::{ColumnScan, Coverage, ReadError};
 
-use super::neighbor_calls::CallGraphs;
+use super::call_models::CallModels;
 use super::neighbors::NeighborReader;
 use crate::journey::{JourneyOutline, ids_of, read_collected};
 use crate::limits::{
@@ -39,8 +39,8 @@ pub(crate) fn outline(
 ) -> Result<Result<JourneyOutline, Vec<String>>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
     let copy = collected.copy_for_second_pass();
-    let mut graphs = CallGraphs::default();
-    let Some(stitched) = graphs.stitch(read, id, &mut collected, options, Arc::default())? else {
+    let mut models = CallModels::default();
+    let Some(stitched) = models.stitch(read, id, &mut collected, options, Arc::default())? else {
         return Ok(Err(collected.failures));
     };
     let mut observations = Vec::new();
@@ -53,7 +53,7 @@ pub(crate) fn outline(
     let stitched = match copy.filter(|_| !observations.is_empty()) {
         Some(copy) => {
             collected.restore(copy);
-            graphs.stitch(read, id, &mut collected, options, Arc::new(observations))?
+            models.stitch(read, id, &mut collected, options, Arc::new(observations))?
         }
         None => Some(stitched),
     };

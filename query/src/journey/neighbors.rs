@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use super::SearchReader;
 use crate::limits::NEIGHBORS_CACHED_MAX;
+use crate::response::StatedCall;
 use crate::rollups::reader::Visit;
 use crate::stitch::{OffsetObservation, RecordVisitor};
 
@@ -37,6 +38,8 @@ pub(crate) trait NeighborReader: SearchReader + Sized {
     fn on_snapshot(&self, snapshot: Snapshot) -> Self;
     /// The same reader for an entry of a list or of a sample, which has fewer records at most.
     fn for_list(self) -> Self;
+    /// The calls that users have stated for its records.
+    fn stated_calls(&self) -> &[StatedCall];
     fn is_cancelled(&self) -> bool;
 }
 

@@ -50,7 +50,7 @@
 //!
 //! If a clock matters and is not known, the caller of [`stitch`] looks at other journeys of the
 //! same process ([`observe_offsets`]) and stitches a second time. For a journey without
-//! spans, it supplies a [`CallGraph`] from other requests of its kind ([`learn_call_graph`]).
+//! spans, it supplies a [`CallModel`] from other requests of its time ([`learn_call_model`]).
 //!
 //! # Invariants
 //!
@@ -58,9 +58,10 @@
 //! - The answer does not depend on the order in which records arrived, on the order in which they
 //!   are read, or on the order of a hash table. Pages from different nodes rely on that.
 //! - Nothing recurses, so a chain of 10,000 spans needs no deep stack.
-//! - Modules use only modules above them in this list: `collect`, `tree`, `matching`, `infer`,
-//!   `report`, `outline`, `page`.
+//! - Modules use only modules above them in this list: `collect`, `call_model`, `tree`,
+//!   `matching`, `infer`, `report`, `outline`, `page`.
 
+mod call_model;
 mod collect;
 pub mod duplicate_statements;
 mod infer;
@@ -80,24 +81,25 @@ mod tests;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use needle_model::{CanonicalId, Log, RecordId, TraceId, UnixNanos};
+use needle_model::{CanonicalId, RecordId, TraceId, UnixNanos};
 
+pub use call_model::CallModel;
 pub use collect::{
     CollectedRecords, JourneyLimit, LOG_KEYS, LogBodies, LogHeader, RecordBits, RecordRef,
-    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, URL_KEYS, access_lines,
-    collect_beside, collect_records, ids_of_record, is_weak, joins_nothing, low_half,
-    request_range_of,
+    RecordVisitor, SESSION_KEYS, SPAN_KEYS, SourceInterner, SpanBody, access_lines, collect_beside,
+    collect_records, ids_of_record, is_weak, joins_nothing, low_half, request_range_of,
 };
-pub use infer::call_graph::CallGraph;
 pub use infer::clock_evidence::{UncertainClock, observe_offsets};
 pub use infer::clock_observations::OffsetObservation;
-pub use infer::logs_alone::{ReadCallGraph, RequestKind};
-pub use outline::{JourneyOutline, JourneyReader, outline, read_collected, read_copies};
+pub use infer::logs_alone::CallSource;
+pub use outline::{
+    JourneyOutline, JourneyReader, outline, read_collected, read_copies, read_texts,
+};
 pub use page::{PageEnd, filled};
 pub(crate) use report::explain_failure;
 pub use report::{NodeRecords, is_arriving};
 
-use collect::{join_cut_traces, name_services_of_logs, sort_by_time};
+use collect::{join_cut_traces, name_services_of_logs, sort_by_time, suit_call_model};
 use infer::calls::CallIndex;
 use infer::clock_evidence::uncertain_clocks;
 use infer::clock_skew::ClockOffsets;
@@ -105,7 +107,9 @@ use infer::orphans::{attach_enclosed_roots, place_orphans};
 use infer::related_traces::RelatedTraces;
 use infer::{
     access, inferred_spans, joined_ids, logs_alone, logs_on_spans, lost_context, missing_parents,
+    stated_callers,
 };
+use limits::INFERRED_LINES_MAX;
 use needle_api::{Hub, Journey, JourneyHead};
 use report::{SummaryBuilder, TreeAnnotations, completeness_of, flatten};
 use tree::{NodeKind, Tree, depths, merge_duplicates};
@@ -133,14 +137,14 @@ pub struct StitchedJourney {
 
 /// Stitches the records that were collected for an id. `None` if there are none.
 ///
-/// `observations`: what other journeys show about clocks. `call_graph` is asked only if the own
-/// times of the journey leave the unit of a duration in doubt, or a tree without spans.
+/// `observations`: what other journeys show about clocks. `source` is asked for a model only if the
+/// journey has no spans.
 pub fn stitch(
     id: &str,
     collected: &mut CollectedRecords,
     options: StitchOptions,
     observations: Arc<Vec<OffsetObservation>>,
-    call_graph: &mut ReadCallGraph<'_>,
+    source: &mut dyn CallSource,
 ) -> Option<StitchedJourney> {
     let mut spans = std::mem::take(&mut collected.spans);
     let mut logs = std::mem::take(&mut collected.logs);
@@ -160,7 +164,19 @@ pub fn stitch(
     if options.inferred {
         let is_asked = |hub: &Hub| CanonicalId::of(&hub.id) == CanonicalId::of(id);
         let is_one_request = !collected.hubs.iter().any(is_asked);
-        infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks, is_one_request, call_graph);
+        let has_no_spans = tree.nodes.is_empty();
+        if has_no_spans && is_one_request && suit_call_model(&logs) {
+            collected.complete_texts(&mut logs);
+            logs_alone::add_visits(&mut tree, logs, &mut clocks, source);
+            let calls = CallIndex::of(&tree, &[]);
+            joined_ids::attach_callees(&mut tree, &calls);
+        } else {
+            let beyond = beyond_inference(&logs, has_no_spans);
+            let may_infer = beyond.is_none() && !source.is_cancelled();
+            collected.cut.extend(beyond);
+            infer(&mut tree, logs, &summary.ids_of_traces, &mut clocks, is_one_request, may_infer);
+            stated_callers::move_under_stated_callers(&mut tree, source.stated_calls());
+        }
     } else {
         let others = logs_on_spans::attach_by_span_id(&mut tree, logs);
         inferred_spans::add_without_inference(&mut tree, others);
@@ -203,26 +219,11 @@ pub fn stitch(
     Some(StitchedJourney { journey, records, uncertain_clocks })
 }
 
-/// Learns who calls whom from the log records of some requests of one kind.
-pub fn learn_call_graph(requests: &[Vec<Log>]) -> CallGraph {
-    let mut sources = SourceInterner::default();
-    let requests = Vec::from_iter(requests.iter().map(|request| {
-        let mut logs = Vec::from_iter(request.iter().map(|log| sources.log_header(log, None)));
-        sort_by_time(&mut [], &mut logs);
-        logs
-    }));
-
-    // The requests need their durations before they are compared.
-    let units = access::units::learn(requests.iter().flat_map(|logs| access::readings(logs)));
-    let of_units = Arc::new(CallGraph::with_units(units.clone()));
-    let mut graph = CallGraph::with_units(units);
-    for logs in requests {
-        let mut tree = Tree::of_spans(Vec::new());
-        let clocks = &mut ClockOffsets::default();
-        infer(&mut tree, logs, &[], clocks, true, &mut |_| Some(of_units.clone()));
-        graph.add(&tree);
-    }
-    graph
+/// Learns a model from the logs of some requests, whose texts were read.
+pub fn learn_call_model(mut requests: Vec<CollectedRecords>) -> CallModel {
+    requests.iter_mut().for_each(|request| sort_by_time(&mut [], &mut request.logs));
+    let logs = requests.iter().map(|request| &request.logs[..]);
+    CallModel::learn(&Vec::from_iter(logs.filter(|logs| logs.iter().any(|log| log.text.is_some()))))
 }
 
 /// For each span that [`stitch`] drops as a copy, the span that it keeps.
@@ -240,27 +241,33 @@ pub fn copies_of(collected: &CollectedRecords) -> HashMap<RecordId, RecordId> {
         .collect()
 }
 
+/// Says why the logs of a journey are too many for inferred parents, if they are.
+fn beyond_inference(logs: &[LogHeader], has_no_spans: bool) -> Option<String> {
+    let has_calls =
+        has_no_spans && logs.iter().any(|it| it.source.service != logs[0].source.service);
+    let lines = logs.iter().filter(|log| has_calls || log.access.is_some()).count();
+    (lines > INFERRED_LINES_MAX).then(|| {
+        format!("callers are inferred for up to {INFERRED_LINES_MAX} lines, and it has {lines}")
+    })
+}
+
 /// Finds a parent for everything whose parent no record names. What a record or a call names comes
-/// first, then what only time shows.
+/// first, then what only time shows. Without `may_infer`, access lines stay roots.
 fn infer(
     tree: &mut Tree,
     mut logs: Vec<LogHeader>,
     ids_of_traces: &[(TraceId, Vec<CanonicalId>)],
     clocks: &mut ClockOffsets,
     is_one_request: bool,
-    call_graph: &mut ReadCallGraph<'_>,
+    may_infer: bool,
 ) {
     let mut traces = RelatedTraces::of(tree, ids_of_traces);
     let mut calls = CallIndex::of(tree, &logs);
     missing_parents::attach_missing_parents(tree, &calls);
     lost_context::attach_by_links(tree, &traces);
     lost_context::attach_by_calls(tree, &traces, &mut calls, clocks);
-    let read_unit = &mut |service: &Arc<str>, time| {
-        let kind = RequestKind { service: service.clone(), label: None, reaches: Vec::new(), time };
-        call_graph(&kind)?.units.get(service).copied()
-    };
     let has_requests =
-        access::add_requests(tree, &mut logs, (&traces, &calls), clocks, is_one_request, read_unit);
+        access::add_requests(tree, &mut logs, (&traces, &calls), clocks, is_one_request, may_infer);
     if has_requests {
         traces = RelatedTraces::of(tree, ids_of_traces);
         calls = CallIndex::of(tree, &logs);
@@ -277,11 +284,6 @@ fn infer(
     place_orphans(tree, &traces, &mut calls, orphans, clocks);
     missing_parents::move_under_inferred_spans(tree, &calls);
     if is_one_request {
-        // The offsets depend on the parents.
-        if logs_alone::move_under_callers(tree, call_graph) {
-            *clocks = clocks.estimate_again(tree);
-            clocks.apply(tree);
-        }
         joined_ids::attach_callees(tree, &calls);
         attach_enclosed_roots(tree, &calls);
     }

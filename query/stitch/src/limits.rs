@@ -4,6 +4,10 @@
 /// one, only outlines are read, and the complete records of the requested page.
 pub const JOURNEY_WHOLE_MAX: usize = 10_000;
 
+/// A journey with more access lines, or without spans and with more logs, gets no inferred parents
+/// for them. That bounds the time and the memory of inference.
+pub(crate) const INFERRED_LINES_MAX: usize = 10_000;
+
 /// A gap without children and logs is reported if it is at least this fraction (one tenth) of the
 /// journey.
 pub(crate) const GAP_SHARE: i64 = 10;

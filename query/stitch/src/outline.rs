@@ -14,6 +14,7 @@ use needle_model::{
 };
 use twox_hash::XxHash3_64;
 
+use crate::collect::LineText;
 use crate::limits::COMPARED_SPAN_BYTES_MAX;
 use crate::{
     CollectedRecords, JourneyLimit, LogBodies, NodeRecords, RecordVisitor, SpanBody, StitchOptions,
@@ -70,7 +71,7 @@ pub fn outline(
     whole_max: usize,
 ) -> Result<Option<JourneyOutline>, ReadError> {
     let mut collected = read_collected(read, id, whole_max)?;
-    let stitched = stitch(id, &mut collected, options, Arc::default(), &mut |_| None);
+    let stitched = stitch(id, &mut collected, options, Arc::default(), &mut ());
     Ok(stitched.map(|stitched| JourneyOutline::of(stitched, collected)))
 }
 
@@ -90,7 +91,39 @@ pub fn read_collected(
         })
     })?;
     read_copies(read, &mut collected)?;
+    read_texts(read, &mut [&mut collected])?;
     Ok(collected)
+}
+
+/// Reads what the logs of some journeys say, as far as their trees need it and only outlines were
+/// read. Returns what could not be read, which the journeys note too.
+pub fn read_texts(
+    read: &impl JourneyReader,
+    journeys: &mut [&mut CollectedRecords],
+) -> Result<Vec<String>, ReadError> {
+    let mut places = Vec::from_iter(journeys.iter().flat_map(|it| it.places_of_texts()));
+    places.sort_unstable();
+    places.dedup();
+
+    let (mut texts, mut failures) = (HashMap::default(), Vec::new());
+    let mut unread = &places[..];
+    while !unread.is_empty() {
+        let page = read.records_at(unread)?;
+        unread = &unread[page.places..];
+        for record in page.records {
+            let Record::Log(log) = record else { continue };
+            texts.insert(log.common.record_id, LineText::read(&log));
+        }
+        add_new(&mut failures, page.coverage.failures);
+    }
+
+    for journey in journeys.iter_mut().filter(|_| !places.is_empty()) {
+        journey.add_texts(&texts);
+        if journey.places_of_texts().next().is_some() {
+            add_new(&mut journey.failures, failures.clone());
+        }
+    }
+    Ok(failures)
 }
 
 impl JourneyOutline {

@@ -43,8 +43,8 @@ pub fn options() -> StitchOptions {
 /// All records stitched as they are, without closing over ids.
 pub fn stitched_as(records: &[Record], options: StitchOptions, failures: Vec<String>) -> Journey {
     let mut collected = CollectedRecords { failures, ..CollectedRecords::of(records) };
-    let stitched = stitch("x", &mut collected, options, Arc::default(), &mut |_| None)
-        .expect("there are records");
+    let stitched =
+        stitch("x", &mut collected, options, Arc::default(), &mut ()).expect("there are records");
     JourneyOutline::of(stitched, collected).whole(&Shop::default())
 }
 

@@ -9,9 +9,10 @@
 //! finds these, so the command then stores everything.
 
 use needle_api::Completeness;
-use needle_ingest::{BodyFilter, IngestSettings};
+use needle_ingest::BodyFilter;
 use needle_storage::predicate::Predicate;
 
+use super::reading_settings::ReadingSettings;
 use super::server::{Purpose, TemporaryServer};
 use crate::cli::client::Parameters;
 use crate::cli::send::{Import, Imported};
@@ -31,18 +32,18 @@ pub(crate) struct WantedJourney {
 pub(super) fn load(
     import: &Import,
     wanted: &WantedJourney,
-    ingest: &IngestSettings,
+    reading: &ReadingSettings,
 ) -> anyhow::Result<Option<(TemporaryServer, Imported)>> {
     if !import.is_worth_passes() {
         return Ok(None);
     }
 
     // An empty server shows in which forms the id is looked up.
-    let (_, mut reads) = ask(&TemporaryServer::start(Purpose::Ask, ingest)?, wanted)?;
+    let (_, mut reads) = ask(&TemporaryServer::start(Purpose::Ask, reading)?, wanted)?;
     let filter_of = |reads: &[Predicate]| BodyFilter::of(&Predicate::Or(reads.to_vec()));
     for _ in 0..PASSES_MAX {
         let Some(filter) = filter_of(&reads) else { break };
-        let server = TemporaryServer::start(Purpose::Ask, ingest)?;
+        let server = TemporaryServer::start(Purpose::Ask, reading)?;
         let Some(imported) = import.read_few(&server.client(None), &filter)? else { break };
 
         let (is_found, further_reads) = ask(&server, wanted)?;

@@ -16,11 +16,12 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit, ZonedDateTime};
-use needle_ingest::{BodyFilter, IngestSettings};
+use needle_ingest::BodyFilter;
 use needle_query::Query;
 use needle_storage::model::UnixNanos;
 use needle_storage::predicate::{Field, Predicate};
 
+use self::reading_settings::ReadingSettings;
 use super::arguments::{FileArguments, TimeArguments, TimeRange};
 use super::client::{self, Client, Parameters};
 use super::send::{Import, Imported};
@@ -42,7 +43,7 @@ pub(crate) struct Files {
     purpose: Purpose,
     flags: TypedFlags,
     /// How the lines are read.
-    pub(crate) ingest: IngestSettings,
+    pub(crate) reading: ReadingSettings,
     wanted: OnceLock<Wanted>,
     kept: OnceLock<KeptRecords>,
     /// The first client loads them. An error is kept too, because a pipe can be read only once.
@@ -73,9 +74,9 @@ pub(super) fn replace_server(
     flags: TypedFlags,
 ) -> anyhow::Result<()> {
     crate::allocator::restart_with_server_options();
-    let ingest = reading_settings::load(&arguments)?;
+    let reading = reading_settings::load(&arguments)?;
     let (wanted, kept, loaded, end) = Default::default();
-    NAMED.get_or_init(|| Files { arguments, purpose, flags, ingest, wanted, kept, loaded, end });
+    NAMED.get_or_init(|| Files { arguments, purpose, flags, reading, wanted, kept, loaded, end });
     client::replace_server(|timeout| named().expect("the files are named").client(timeout));
     Ok(())
 }
@@ -213,7 +214,7 @@ impl Files {
         bodies: &[(Parameters, Vec<u8>)],
         is_whole: bool,
     ) -> anyhow::Result<Client> {
-        let server = TemporaryServer::start(self.purpose, &self.ingest)?;
+        let server = TemporaryServer::start(self.purpose, &self.reading)?;
         let client = server.client(None);
         for (parameters, lines) in bodies {
             let headers = [("content-type", "text/plain".to_owned())];
@@ -332,14 +333,14 @@ impl Files {
         match self.wanted.get() {
             Some(Wanted::Matches(predicate)) => filter = BodyFilter::of(predicate),
             Some(Wanted::Journey(wanted)) => {
-                if let Some(loaded) = journey::load(import, wanted, &self.ingest)? {
+                if let Some(loaded) = journey::load(import, wanted, &self.reading)? {
                     return Ok(loaded);
                 }
             }
             None => {}
         }
 
-        let server = TemporaryServer::start(self.purpose, &self.ingest)?;
+        let server = TemporaryServer::start(self.purpose, &self.reading)?;
         if let Some(kept) = self.kept.get() {
             server.retention().keep_only(kept.clone());
         }

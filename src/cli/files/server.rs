@@ -15,7 +15,7 @@ use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::Response;
 use jiff::Timestamp;
-use needle_ingest::{Ingest, IngestSettings};
+use needle_ingest::Ingest;
 use needle_storage::model::{Tenant, UnixNanos};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ReadLog, Search, Store};
@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, Runtime};
 
+use super::reading_settings::ReadingSettings;
 use super::retention::Retention;
 use crate::cli::arguments::TimeRange;
 use crate::cli::client::Client;
@@ -85,21 +86,22 @@ struct WriteCheck {
 impl TemporaryServer {
     pub(crate) fn start(
         purpose: Purpose,
-        ingest: &IngestSettings,
+        reading: &ReadingSettings,
     ) -> anyhow::Result<TemporaryServer> {
         let place = Place::of_process()?;
-        place.runtime.block_on(TemporaryServer::start_in(place, purpose, ingest))
+        place.runtime.block_on(TemporaryServer::start_in(place, purpose, reading))
     }
 
     async fn start_in(
         place: &Place,
         purpose: Purpose,
-        ingest: &IngestSettings,
+        reading: &ReadingSettings,
     ) -> anyhow::Result<TemporaryServer> {
         let folder = tempfile::tempdir_in(&place.folder).with_context(cannot_keep)?.keep();
         let mut settings = settings(&folder, purpose)?;
-        settings.ingest.line_formats.clone_from(&ingest.line_formats);
-        settings.ingest.request_id_keys.clone_from(&ingest.request_id_keys);
+        settings.ingest.line_formats.clone_from(&reading.ingest.line_formats);
+        settings.ingest.request_id_keys.clone_from(&reading.ingest.request_id_keys);
+        settings.calls.clone_from(&reading.calls);
 
         let mut url = URL_WITHOUT_PORT.to_owned();
         let mut listener = None;

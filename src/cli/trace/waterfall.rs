@@ -140,8 +140,9 @@ impl<'a> Waterfall<'a> {
         for (row, label) in rows.iter().zip(&labels) {
             lines.push(self.node_line(row, label, label_columns, scale));
             if let Some(inference) = &row.node.inferred {
+                let lack = inference.lack.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
                 let text = format!(
-                    "{} ({:.0}% confidence)",
+                    "{} ({:.0}% confidence{lack})",
                     inference.reason,
                     inference.confidence * 100.0
                 );
@@ -494,7 +495,7 @@ impl<'a> Waterfall<'a> {
             .any(|inference| !inference.candidates.is_empty())
         {
             legend.push(format!(
-                "{} several possible parents: shown below their common parent",
+                "{} several possible parents: shown below a certain ancestor",
                 self.glyphs.undecided
             ));
         }

@@ -87,7 +87,7 @@ fn the_cache_outlasts_arrivals_merges_and_deletions_of_other_records() {
     store.append(&rows(90..95, None), 2);
     store.delete(&TraceId([2; 16]).to_string());
     let _entered = store.runtime.enter();
-    let key = CacheKey::of(&tenant, &request(None), &engine.journey_limit());
+    let key = CacheKey::of(&tenant, &request(None), &engine.journey_limit(), engine.stated_calls());
     assert!(engine.journey_cache.get(&key, None, &store.store.snapshot(&tenant)).is_some());
     store.merge();
     assert!(engine.journey_cache.get(&key, None, &store.store.snapshot(&tenant)).is_some());

@@ -5,21 +5,21 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use needle_sql::steps::TreeNode;
-use needle_storage::ReadError;
 use needle_storage::model::{RecordId, UnixNanos};
+use needle_storage::{Coverage, ReadError};
 
 use super::groups::{Groups, Verdicts};
 use super::id_graph::RawIds;
 use super::load::Loader;
 use super::members::{BulkJourney, hubs_of};
 use super::reader::{BulkReader, Reading};
-use crate::journey::neighbor_calls::CallGraphs;
+use crate::journey::call_models::CallModels;
 use crate::journey::neighbor_clocks::{Appearance, appearances, neighbors, observations_by_id};
 use crate::limits::{BULK_APPEARANCES_MAX, NEIGHBOR_RECORDS_MAX};
 use crate::response::Node;
 use crate::stitch::{
     CollectedRecords, OffsetObservation, RecordBits, SourceInterner, StitchOptions, UncertainClock,
-    observe_offsets,
+    observe_offsets, read_texts,
 };
 
 /// Journeys whose neighbors are read at once. Each has at most 48.
@@ -30,7 +30,7 @@ type Observations = HashMap<String, Arc<Vec<OffsetObservation>>, ahash::RandomSt
 pub(super) struct Stitcher {
     options: StitchOptions,
     reads_neighbors: bool,
-    calls: CallGraphs,
+    calls: CallModels,
     /// The appearances of processes in periods that serve many journeys.
     periods: HashMap<(UncertainClock, Range<UnixNanos>), Arc<[Appearance]>>,
     appearances: usize,
@@ -39,7 +39,7 @@ pub(super) struct Stitcher {
 impl Stitcher {
     pub(super) fn new(now: UnixNanos, reads_neighbors: bool) -> Stitcher {
         let options = StitchOptions { inferred: true, corrected: false, now };
-        let calls = CallGraphs::default();
+        let calls = CallModels::default();
         Stitcher { options, reads_neighbors, calls, periods: HashMap::new(), appearances: 0 }
     }
 
@@ -49,6 +49,11 @@ impl Stitcher {
         read: &Reading<'_, impl BulkReader>,
         journeys: &mut [BulkJourney],
     ) -> Result<(), ReadError> {
+        let with_trees = journeys.iter_mut().filter(|journey| !journey.needs_no_tree);
+        let mut collected = Vec::from_iter(with_trees.filter_map(|it| it.collected.as_mut()));
+        let failures = read_texts(read.reader, &mut collected)?;
+        read.cover(Coverage { failures, ..Coverage::default() });
+
         let mut uncertain = Vec::new();
         for (at, journey) in journeys.iter_mut().enumerate() {
             read.check()?;

@@ -62,7 +62,10 @@ fn count_journey(
             continue;
         };
         let only_logs = |service: &str| log_only.contains(service);
+        // A row that stands above its possible callers shows no call.
+        let has_moved_up = !caller.is_span && !inference.candidates.is_empty();
         if caller.missing
+            || has_moved_up
             || caller.service == node.service
             || !(only_logs(&node.service) || only_logs(&caller.service))
         {

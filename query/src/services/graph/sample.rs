@@ -10,8 +10,9 @@ use needle_storage::model::{CanonicalId, RecordsView, column};
 use needle_storage::predicate::Predicate;
 use needle_storage::{ColumnScan, PartialResult, ReadError, ReusableResult};
 
+use crate::journey::call_models::CallModels;
+use crate::journey::ids_of;
 use crate::journey::neighbors::NeighborReader;
-use crate::journey::{self, JourneyReader, ids_of};
 use crate::limits::{GRAPH_IDS_MAX, GRAPH_JOURNEYS_MAX};
 use crate::response::{InferredFrom, Journey, Node};
 use crate::rollups::reader::Reader;
@@ -76,14 +77,16 @@ impl JourneySample {
     ) -> Result<InferredFrom, ReadError> {
         let ids = self.chosen.len().min(limit);
         let known = read.reusable("sampled journeys", &Predicate::All);
+        let mut models = CallModels::default();
         let mut visited: HashSet<CanonicalId> = HashSet::new();
         for id in self.chosen.into_values().take(ids) {
             if CanonicalId::of(&id).is_some_and(|id| visited.contains(&id)) {
                 continue;
             }
             let variant = (&id, options.inferred, options.corrected);
-            let compute =
-                |snapshot| Stitched::read(&read.on_snapshot(snapshot).for_list(), &id, options);
+            let compute = |snapshot| {
+                Stitched::read(&read.on_snapshot(snapshot).for_list(), &mut models, &id, options)
+            };
             let stitched =
                 known.get_or_compute(variant, |_| true, compute, &|| read.is_cancelled())?;
             if let Some(journey) = &stitched.journey {
@@ -177,11 +180,12 @@ struct Stitched {
 
 impl Stitched {
     fn read(
-        read: &impl JourneyReader,
+        read: &impl NeighborReader,
+        models: &mut CallModels,
         id: &str,
         options: StitchOptions,
     ) -> Result<Stitched, ReadError> {
-        let outline = journey::outline(read, id, options, 0)?;
+        let outline = models.outline(read, id, options)?;
         let is_whole = outline.as_ref().is_some_and(|it| it.failures.is_empty());
         Ok(Stitched { journey: outline.map(|it| it.journey), is_whole })
     }

@@ -174,6 +174,21 @@ impl AccessLine {
         })
     }
 
+    /// The request of a line with a status, whose method and target are in another line.
+    pub(crate) fn of_parts(
+        time: UnixNanos,
+        method: &str,
+        target: &str,
+        status: i64,
+    ) -> Option<AccessLine> {
+        let text = |text: &str| Value::String(text.to_owned());
+        let parts = [(METHOD, text(method)), (PATH, text(target)), (STATUS, Value::Int(status))];
+        AccessLine::of(
+            time,
+            &parts.map(|(keys, value)| (keys.standard[0].to_owned(), value)).into(),
+        )
+    }
+
     pub(crate) fn end(&self) -> UnixNanos {
         self.start.saturating_add_signed(self.duration_ns.unwrap_or(0))
     }
@@ -182,6 +197,11 @@ impl AccessLine {
     /// both cut.
     pub(crate) fn slack_ns(&self) -> i64 {
         self.resolution_ns + MILLISECOND_NS
+    }
+
+    /// Whether its writer has passed the request on.
+    pub(crate) fn is_of_proxy(&self) -> bool {
+        !matches!(self.role, Role::Server | Role::Inbound)
     }
 
     /// Whether the line has whole seconds only.

@@ -59,6 +59,8 @@ pub struct CollectedRecords {
     pub(crate) terms: Vec<IdTerm>,
     /// The number of records that were found with them, including those of other journeys.
     pub(crate) records_found: u64,
+    /// Whether a call model learns from them.
+    pub(crate) is_of_sample: bool,
 }
 
 /// Whole log records by their number.

@@ -12,11 +12,10 @@ use needle_model::{
 };
 
 use super::access_line::{AccessLine, is_response};
-use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, URL_KEYS, process_keys};
+use super::keys::{LOG_HEADER_KEYS, SPAN_HEADER_KEYS, process_keys};
 use super::records::{LogHeader, LogPlacement, ProcessId, RecordSource, SpanBody, SpanHeader};
 use crate::duplicate_statements::Text;
 use crate::limits::HEADER_TEXT_BYTES_MAX;
-use crate::peer_names::authority_of;
 
 /// All sources and names of a journey, each once.
 #[derive(Default)]
@@ -74,7 +73,7 @@ impl SourceInterner {
             attributes,
             is_response: access.is_some() || is_response(&common.attributes),
             access,
-            url_host: self.url_host(&common.attributes),
+            text: None,
             placement: LogPlacement::Named,
         }
     }
@@ -85,12 +84,6 @@ impl SourceInterner {
         if self.sources.len() + self.names.len() + self.statements.len() > KNOWN_MAX {
             *self = SourceInterner::default();
         }
-    }
-
-    fn url_host(&mut self, attributes: &Attributes) -> Option<Arc<str>> {
-        let mut urls = attributes.iter().filter(|(key, _)| URL_KEYS.contains(&key.as_str()));
-        let host = urls.find_map(|(_, url)| authority_of(url.as_str()?))?;
-        Some(self.name(&host.to_lowercase()))
     }
 
     /// The header of a span. `place` is set if the span is an outline.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use needle_model::conventions::{
-    self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, URL, keys_for_durations,
+    self, DATABASE_SYSTEM, INSTANCE, MACHINE, PEER, keys_for_durations,
 };
 use needle_model::failure::FailedResponse;
 use needle_model::labels::label_keys;
@@ -27,16 +27,12 @@ pub(super) const EXCEPTION_KEYS: &[&str] = conventions::EXCEPTION_KEYS.split_at(
 pub const SESSION_KEYS: [&str; 5] =
     ["session.id", "session_id", "sessionId", "sessionid", "session-id"];
 
-/// Attributes of a log record with the URL of a call.
-pub const URL_KEYS: [&str; 3] = [URL.standard[0], URL.standard[1], "url"];
-
 /// Attributes with the id of a process on its host.
 pub(super) const PID_KEYS: [&str; 2] = ["process.pid", "pid"];
 
 /// The attributes of log records that stitching reads.
 pub static LOG_KEYS: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
     let mut keys: Vec<&str> = LOG_HEADER_KEYS.iter().copied().chain(access_keys()).collect();
-    keys.extend(URL_KEYS);
     keys.sort_unstable();
     keys.dedup();
     keys

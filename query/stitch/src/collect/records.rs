@@ -15,6 +15,7 @@ use needle_model::{
 };
 
 use super::access_line::{AccessLine, SECOND_NS, duration_in};
+use super::line_text::LineText;
 use crate::duplicate_statements::Text;
 
 /// The fields of a span that stitching needs.
@@ -102,8 +103,8 @@ pub struct LogHeader {
     pub(crate) access: Option<Arc<AccessLine>>,
     /// Whether it is an access line, or has an HTTP status and a duration as such a line does.
     pub(crate) is_response: bool,
-    /// The host of the URL that it names, with its port and in lower case.
-    pub(crate) url_host: Option<Arc<str>>,
+    /// What it says. Only read for a journey without spans.
+    pub(crate) text: Option<Arc<LineText>>,
     /// How it came to its node.
     pub(crate) placement: LogPlacement,
 }

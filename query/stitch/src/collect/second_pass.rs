@@ -24,7 +24,7 @@ impl CollectedRecords {
     /// A copy for a second pass; `None` where a second pass cannot improve anything.
     ///
     /// A large journey has enough calls of its own to estimate clocks. A journey in which spans
-    /// name all parents needs no estimate.
+    /// name all parents needs no estimate, and one without spans has those of its call model.
     pub fn copy_for_second_pass(&self) -> Option<StitchInput> {
         let is_small = self.spans.len() + self.logs.len() <= JOURNEY_WHOLE_MAX;
         let with_spans: HashSet<&str> =
@@ -35,7 +35,7 @@ impl CollectedRecords {
             let only_logs = |log: &LogHeader| !with_spans.contains(&*log.source.service);
             traces.len() > 1 || self.logs.iter().any(only_logs)
         };
-        (is_small && needs_inference()).then(|| StitchInput {
+        (is_small && !self.spans.is_empty() && needs_inference()).then(|| StitchInput {
             spans: self.spans.clone(),
             logs: self.logs.clone(),
             hubs: self.hubs.clone(),

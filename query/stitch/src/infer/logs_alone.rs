@@ -1,352 +1,312 @@
-//! Corrects a tree that has no spans, by what the times of one request cannot show.
+//! Builds the tree of a journey that has no spans, with the [`CallModel`] of its application.
 //!
-//! 1. Each piece goes under its usual caller in the [`CallGraph`] of its kind of request.
-//! 2. A request that no piece waits for goes under the job that logs after it.
-//! 3. A piece goes under the one that has logged its URL. An address is a fact, and times are only
-//!    evidence.
+//! Each visit that the model finds becomes a node. A node with an open side is stretched around its
+//! callees, and one with whole seconds moves within its second.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use needle_api::Inference;
-use needle_model::UnixNanos;
+use needle_api::{Inference, StatedCall};
+use needle_model::{TraceId, UnixNanos};
 
-use super::call_graph::{CallGraph, Piece, Timing, Timings};
-use crate::collect::Role;
-use crate::peer_names::name_similarity;
-use crate::tree::{NodeKind, Tree, TreeNode};
+use super::clock_skew::ClockOffsets;
+use super::peer_resolver::PeerResolver;
+use crate::call_model::{CallModel, KnownCalls, PlacedVisit, Visit};
+use crate::collect::{AccessLine, LogHeader, SECOND_NS};
+use crate::limits::CANDIDATES_MAX;
+use crate::tree::{Tree, TreeNode, TreeOrder};
 
-/// A caller is at work when its callee begins in this share of the requests. A line may be late.
-const ALWAYS: f64 = 0.85;
-/// The callee also ends in that time in this share. A busy process logs the end late.
-const MOSTLY: f64 = 0.6;
-/// The sender of a job is still at work when the job begins in this share.
-const OFTEN: f64 = 0.2;
+/// So many lines of proxies are compared with all other lines.
+const UPSTREAMS_MAX: usize = 64;
 
-/// The requests that are like that of a journey: those with the same access line.
-#[derive(Clone, Debug)]
-pub struct RequestKind {
-    /// The service of that line, or else one that the requests reach.
-    pub service: Arc<str>,
-    /// The label of the line.
-    pub label: Option<Arc<str>>,
-    /// Further services that the requests reach, by name.
-    pub reaches: Vec<Arc<str>>,
-    /// The time of the request.
-    pub time: UnixNanos,
+/// What stitching may ask for beside the records of a journey.
+pub trait CallSource {
+    /// The model of the requests around a time: of all, or of those that reach a service.
+    fn call_model(
+        &mut self,
+        _service: Option<&Arc<str>>,
+        _time: UnixNanos,
+    ) -> Option<Arc<CallModel>> {
+        None
+    }
+
+    /// The calls that users have stated.
+    fn stated_calls(&self) -> &[StatedCall] {
+        &[]
+    }
+
+    /// Whether nobody waits for the answer any more.
+    fn is_cancelled(&self) -> bool {
+        false
+    }
 }
 
-/// Returns the call graph of a kind of request, if it can be read.
-pub type ReadCallGraph<'a> = dyn FnMut(&RequestKind) -> Option<Arc<CallGraph>> + 'a;
+/// A journey learns only from itself.
+impl CallSource for () {}
 
-/// Moves nodes under their callers. Returns whether it has moved any.
-pub(crate) fn move_under_callers(tree: &mut Tree, read_graph: &mut ReadCallGraph<'_>) -> bool {
-    // Spans and the lines of a mesh name their callees.
-    let has_only_logs = |node: &TreeNode| match &node.access {
-        Some(line) => matches!(line.role, Role::Server | Role::Proxy | Role::Balancer),
-        None => node.node_kind == NodeKind::FromLogs,
-    };
-    if !tree.nodes.iter().all(has_only_logs) {
-        return false;
-    }
-    let pieces = Piece::all(tree);
-    let mut has_moved = move_above_later_parents(tree, &pieces);
-    let kind = is_in_doubt(tree, &pieces).then(|| kind_of(tree, &pieces)).flatten();
-    if let Some(graph) = kind.and_then(|kind| read_graphs(kind, &pieces, read_graph)) {
-        has_moved |= move_by_graph(tree, &graph, &pieces);
-    }
-    move_under_named_callers(tree, &pieces) || has_moved
-}
+/// Adds a node for each visit. The logs have their texts, and are sorted by time.
+pub(crate) fn add_visits(
+    tree: &mut Tree,
+    logs: Vec<LogHeader>,
+    clocks: &mut ClockOffsets,
+    source: &mut dyn CallSource,
+) {
+    let has_service = |name: &str| logs.iter().any(|log| *log.source.service == *name);
+    let stated =
+        source.stated_calls().iter().filter(|it| has_service(&it.from) && has_service(&it.to));
+    let stated = Vec::from_iter(stated.cloned());
+    let known = KnownCalls { stated: &stated, upstreams: upstreams(tree, &logs) };
+    let placed = join_continuations(place_if_plain(&logs, &known).unwrap_or_else(|| {
+        let (model, visits) = choose_model(&logs, source);
+        model.place(visits, &known)
+    }));
 
-/// The graph of a kind. If too few of its requests go the way of this one, also the graph of those
-/// that do. Otherwise a callee would be known by chance, and like requests would get unlike trees.
-fn read_graphs(
-    kind: RequestKind,
-    pieces: &[Piece],
-    read_graph: &mut ReadCallGraph<'_>,
-) -> Option<Timings> {
-    let of_kind = read_graph(&kind)?;
-    let reaches = of_kind.optional_services(pieces);
-    let mut graphs = vec![of_kind];
-    if !reaches.is_empty() {
-        graphs.extend(read_graph(&RequestKind { reaches, ..kind }));
-    }
-    Some(Timings(graphs))
-}
-
-/// Moves each piece under its usual caller. Returns whether it has moved any.
-fn move_by_graph(tree: &mut Tree, graph: &Timings, pieces: &[Piece]) -> bool {
-    let mut has_moved = false;
-
-    // The requests of a job cannot have sent it.
-    let mut callers = Vec::from_iter(pieces);
-    for callee in pieces {
-        if let Some(job) = job_after(tree, graph, pieces, callee) {
-            let because = format!("no service waits for it, and {} logs next", job.name.service);
-            attach(tree, callee.node, job.node, Inference::placed("", &because, 0.6));
-            tree.nodes[job.node].start = tree.nodes[job.node].start.min(callee.time.start);
-            callers.retain(|other| other.node != callee.node);
-            has_moved = true;
-        } else if let Some(caller) = usual_caller(tree, graph, &callers, callee) {
-            has_moved |= attach(tree, callee.node, caller.node, caller.inference);
-            tree.nodes[callee.node].is_job = caller.sends_job;
-        } else if let Some(sender) = sender_of_earlier_run(tree, pieces, callee) {
-            let because = format!("it has sent the earlier job of {}", callee.name.service);
-            has_moved |= attach(tree, callee.node, sender, Inference::placed("", &because, 0.6));
+    let origin = logs[0].time;
+    let mut logs = Vec::from_iter(logs.into_iter().map(Some));
+    for own in &placed {
+        let line = request_of(&own.visit, &logs);
+        let own_logs = own.visit.logs.iter().filter_map(|log| logs[*log].take());
+        let node = node_of(&own.visit, line, own_logs.collect(), origin);
+        if node.offset_ns != 0 {
+            clocks.record_offset(&node.service, &node.process, node.offset_ns, 0.6);
         }
+        tree.nodes.push(TreeNode {
+            parent: own.parent,
+            is_job: own.is_job,
+            candidates: own.candidates.iter().copied().take(CANDIDATES_MAX).collect(),
+            inferred: Some(inference_of(own, &placed)),
+            ..node
+        });
     }
-    has_moved
+    settle_times(tree, &placed);
 }
 
-/// The node that has sent a job, if a piece is a later run of it. Other requests lack the retry of
-/// a job that has failed.
-fn sender_of_earlier_run(tree: &Tree, pieces: &[Piece], run: &Piece) -> Option<usize> {
-    let is_earlier_run = |other: &&Piece| {
-        other.name.service == run.name.service
-            && tree.nodes[other.node].is_job
-            && other.time.end < run.time.start
-    };
-    let earlier = pieces.iter().find(is_earlier_run).filter(|_| !run.is_request)?;
-    tree.nodes[earlier.node].parent
-}
-
-/// The job that has made a request, if that job logs only at its end. Such a request follows the
-/// message of an application that does not wait for it.
-fn job_after<'p>(
-    tree: &Tree,
-    graph: &Timings,
-    pieces: &'p [Piece],
-    request: &Piece,
-) -> Option<&'p Piece> {
-    // Two access lines match by more than their times. The first proxy has a client outside.
-    let node = &tree.nodes[request.node];
-    let is_upstream = node.access.is_some() && node.parent.is_some_and(|it| is_proxy(tree, it));
-    let is_first_proxy = request.is_proxy && node.parent.is_none();
-    if !request.is_request || is_upstream || is_first_proxy {
+/// The tree of a journey that needs no other requests: one or two applications, behind any proxies,
+/// whose responses state their durations and leave no doubt.
+fn place_if_plain(logs: &[LogHeader], known: &KnownCalls<'_>) -> Option<Vec<PlacedVisit>> {
+    let is_of_proxy = |log: &&LogHeader| log.access.as_ref().is_some_and(|it| it.is_of_proxy());
+    let own = logs.iter().filter(|log| !is_of_proxy(log));
+    let applications = BTreeSet::from_iter(own.clone().map(|log| &log.source.service));
+    let is_measured =
+        |log: &&LogHeader| log.is_response && log.request_range().0 < log.request_range().1;
+    let measured = Vec::from_iter(own.filter(is_measured).map(|log| &log.source.service));
+    if applications.len() > 2 || measured.len() > 2 || applications != BTreeSet::from_iter(measured)
+    {
         return None;
     }
+    let model = CallModel::learn(&[logs]);
+    let placed = model.place(model.visits(logs), known);
+    placed.iter().all(|own| own.confidence >= 0.98).then_some(placed)
+}
 
-    let others = pieces.iter().filter(|other| other.name.service != request.name.service);
-    let timed = others.clone().filter_map(|other| Some((other, graph.timing(other, request)?)));
-    let mut earlier = timed.filter(|(_, timing)| timing.has(timing.began_after, ALWAYS));
-    let is_awaited = earlier.clone().any(|(_, timing)| timing.has(timing.ended_during, MOSTLY));
-
-    // A service without a response may still be waiting after its last log.
-    let sends_job =
-        |(other, it): (&Piece, Timing)| other.is_request && it.has(it.followed_message, MOSTLY);
-    if is_awaited || !earlier.any(sends_job) {
-        return None;
+/// The model that knows the endpoints of a journey best, and the visits that it finds.
+fn choose_model(logs: &[LogHeader], source: &mut dyn CallSource) -> (Arc<CallModel>, Vec<Visit>) {
+    let time = logs[0].time;
+    let with_visits = |model: Arc<CallModel>| (model.visits(logs), model);
+    let mut best = source.call_model(None, time).map(with_visits);
+    if let Some((visits, model)) = &best
+        && let Some((requests, service)) = model.rare_endpoint(visits)
+        && let Some((visits, model)) = source.call_model(Some(service), time).map(with_visits)
+        && model.rare_endpoint(&visits).is_none_or(|(more, _)| more > requests)
+    {
+        best = Some((visits, model));
     }
 
-    // A request that writes the last message before a job may have sent that job.
-    let follows =
-        |it: Timing| it.has(it.began_after, ALWAYS) && !it.has(it.followed_message, MOSTLY);
-    let mut later = others.filter(|other| !other.is_request && other.begins_after_end_of(request));
-    later.find(|job| graph.timing(request, job).is_some_and(follows))
+    let best = best.filter(|(visits, model)| model.knows_services(visits));
+    let (visits, model) = best.unwrap_or_else(|| with_visits(Arc::new(CallModel::learn(&[logs]))));
+    (model, visits)
 }
 
-fn is_proxy(tree: &Tree, node: usize) -> bool {
-    tree.nodes[node].access.as_ref().is_some_and(|line| line.role != Role::Server)
+/// The lines of proxies that have the name, the address or the request of a service of the journey.
+fn upstreams(tree: &Tree, logs: &[LogHeader]) -> Vec<(usize, String)> {
+    let lines = logs.iter().enumerate().filter_map(|(at, log)| Some((at, log.access.as_ref()?)));
+    let mut resolver = None;
+    let named = lines.filter(|(_, line)| line.is_of_proxy()).take(UPSTREAMS_MAX).filter_map(
+        |(at, line)| {
+            let peer =
+                resolver.get_or_insert_with(|| PeerResolver::of(tree, logs)).upstream_of(line);
+            let by_name = peer.filter(|peer| peer.similarity == 1.0).map(|peer| peer.service);
+            Some((at, by_name.or_else(|| only_service_with_request(logs, &logs[at]))?))
+        },
+    );
+    named.collect()
 }
 
-/// A proxy with whole seconds takes the longest piece for its upstream, even a later job.
-fn move_above_later_parents(tree: &mut Tree, pieces: &[Piece]) -> bool {
-    let mut has_moved = false;
-    for piece in pieces.iter().filter(|piece| piece.name.label.is_none()) {
-        let parent = pieces.iter().find(|other| tree.nodes[piece.node].parent == Some(other.node));
-        let is_later = |it: &&Piece| it.name.label.is_none() && it.time.start > piece.time.end;
-        if let Some(later) = parent.filter(is_later) {
-            let because = format!("{} logged before it began", piece.name.service);
-            has_moved |= attach(tree, later.node, piece.node, Inference::placed("", &because, 0.6));
+/// The application that has logged the request of a proxy, if no third service has.
+fn only_service_with_request(logs: &[LogHeader], proxy: &LogHeader) -> Option<String> {
+    let path = proxy.text.as_ref()?.path()?;
+    let has_path = |log: &&LogHeader| log.text.as_ref().is_some_and(|it| it.path() == Some(path));
+    let mut others =
+        logs.iter().filter(|log| log.source.service != proxy.source.service).filter(has_path);
+    let first = others.next()?;
+    let is_application =
+        first.access.as_ref().is_some_and(|line| !line.is_of_proxy() && !line.is_coarse());
+    let is_only = others.all(|log| log.source.service == first.source.service);
+    (is_application && is_only).then(|| first.source.service.to_string())
+}
+
+/// Gives the lines of each continuation to the visit that it continues.
+fn join_continuations(mut placed: Vec<PlacedVisit>) -> Vec<PlacedVisit> {
+    let whole = |at: usize| {
+        let earlier = |part: &usize| placed[*part].parent.filter(|_| placed[*part].is_continuation);
+        std::iter::successors(Some(at), earlier).last().unwrap_or(at)
+    };
+    let wholes = Vec::from_iter((0..placed.len()).map(whole));
+    for (part, whole) in wholes.iter().enumerate().filter(|(part, whole)| part != *whole) {
+        let part = std::mem::take(&mut placed[part].visit);
+        let visit = &mut placed[*whole].visit;
+        (visit.start, visit.end) = (visit.start.min(part.start), visit.end.max(part.end));
+        visit.logs.extend(part.logs);
+    }
+
+    let kept = Vec::from_iter((0..placed.len()).filter(|at| wholes[*at] == *at));
+    let position = |at: usize| kept.partition_point(|other| *other < wholes[at]);
+    placed.retain(|own| !own.is_continuation);
+    for (at, own) in placed.iter_mut().enumerate() {
+        own.parent = own.parent.map(position);
+        own.candidates.iter_mut().for_each(|candidate| *candidate = position(*candidate));
+        own.candidates.retain(|candidate| *candidate != at);
+        own.candidates.dedup();
+    }
+    placed
+}
+
+/// The request of a visit with a response. Its path may be in an earlier line.
+fn request_of(visit: &Visit, logs: &[Option<LogHeader>]) -> Option<AccessLine> {
+    let response = logs[visit.response?].as_ref()?;
+    let of_parts = || {
+        let (request, status) = (visit.request.as_ref()?, response.text.as_ref()?.status?);
+        AccessLine::of_parts(response.time, request.method?, request.target.as_ref()?, status)
+    };
+    let line = response.access.as_deref().cloned().or_else(of_parts)?;
+    Some(AccessLine { duration_ns: visit.duration.map(nanoseconds), ..line })
+}
+
+fn node_of(
+    visit: &Visit,
+    line: Option<AccessLine>,
+    logs: Vec<LogHeader>,
+    origin: UnixNanos,
+) -> TreeNode {
+    let offset_ns = nanoseconds(visit.offset);
+    let recorded = |time: f64| origin.saturating_add_signed(nanoseconds(time) - offset_ns);
+    let named = logs.iter().map(|log| &log.source).max_by_key(|it| it.process.instance.is_some());
+    let process = named.map(|source| source.process.clone()).unwrap_or_default();
+    let first_record = logs.iter().map(|log| log.record_id).min().unwrap_or_default();
+    let node = match line {
+        Some(line) => {
+            let trace_id = logs.iter().find_map(|log| log.trace_id).unwrap_or(TraceId([0; 16]));
+            let request = TreeNode::of_request(line, logs[0].clone(), trace_id, offset_ns);
+            TreeNode { logs, process, first_record, ..request }
         }
-    }
-    has_moved
-}
-
-/// A request is of the kind of its first access line. Without one, its last service tells most.
-fn kind_of(tree: &Tree, pieces: &[Piece]) -> Option<RequestKind> {
-    let lines = tree.nodes.iter().filter(|node| node.access.is_some());
-    let last = &tree.nodes[pieces.last()?.node];
-    let node = lines.min_by_key(|node| node.start).unwrap_or(last);
-    Some(RequestKind {
-        service: node.service.clone(),
-        label: node.label().cloned(),
-        reaches: Vec::new(),
-        time: node.start,
-    })
-}
-
-/// The usual caller of a piece.
-struct Caller {
-    node: usize,
-    inference: Inference,
-    /// Whether it does not wait for the piece.
-    sends_job: bool,
-}
-
-/// False for one application, or two that nest, behind any proxies. Nothing else fits these.
-fn is_in_doubt(tree: &Tree, pieces: &[Piece]) -> bool {
-    let is_nested = |pair: &[Piece]| {
-        tree.nodes[pair[1].node].parent == Some(pair[0].node) && pair[1].lies_within(&pair[0])
+        None => TreeNode::from_logs(&visit.service_name, process, logs, offset_ns),
     };
-    let has_one_service = pieces.iter().all(|it| it.name.service == pieces[0].name.service);
-    let applications = pieces.iter().filter(|piece| !piece.is_proxy).count();
-    !has_one_service && (applications > 2 || !pieces.windows(2).all(is_nested))
+
+    // A line just outside of a stated duration does not prolong the request.
+    let start =
+        visit.duration.filter(|_| !visit.is_coarse).map_or(visit.start, |it| visit.end - it);
+    TreeNode { start: recorded(start.max(visit.start)), end: recorded(visit.end), ..node }
 }
 
-/// The piece that calls another one in most requests.
-fn usual_caller(tree: &Tree, graph: &Timings, pieces: &[&Piece], callee: &Piece) -> Option<Caller> {
-    // Other requests cannot refute a parent that they lack, or a request that was passed on.
-    let node = &tree.nodes[callee.node];
-    let parent = pieces.iter().find(|piece| node.parent == Some(piece.node));
-    if let Some(parent) = parent {
-        graph.timing(parent, callee)?;
-        let is_passed_on = node.access.is_some() && node.name() == tree.nodes[parent.node].name();
-        if is_passed_on && !callee.begins_after(parent) {
-            return None;
-        }
-    }
+fn nanoseconds(milliseconds: f64) -> i64 {
+    (milliseconds * 1e6).round() as i64
+}
 
-    // A parent without precise times is no piece. It may be the caller below any piece above it.
-    let is_above_parent =
-        |piece: &Piece| parent.is_none() && tree.is_ancestor(piece.node, callee.node);
-    let is_earlier = |it: &&Piece| {
-        it.name.service != callee.name.service
-            && callee.begins_after(it)
-            && (callee.is_request || callee.time.end >= it.time.start)
-            && !is_above_parent(it)
+fn inference_of(own: &PlacedVisit, all: &[PlacedVisit]) -> Inference {
+    // No sample is large enough for more.
+    let confidence = (f64::from(own.confidence) * 100.0).floor().min(99.0) / 100.0;
+    let mut callers = Vec::from_iter(own.candidates.iter().map(|it| &*all[*it].visit.service_name));
+    callers.dedup();
+    let inference = if !callers.is_empty() {
+        let reason = format!("Its caller is uncertain, and may be {}.", callers.join(" or "));
+        Inference::of(reason, confidence)
+    } else if own.parent.is_some() {
+        Inference::placed("", &own.because, confidence)
+    } else {
+        Inference::placed("", "no other service seems to have called it", confidence)
     };
-    let timed = pieces.iter().copied().filter(is_earlier);
-    let timed = timed.filter_map(|it| Some((it, graph.timing(it, callee)?)));
-    let earlier = Vec::from_iter(timed.filter(|(_, it)| it.has(it.began_after, ALWAYS)));
-    let waiting = earlier.iter().filter(|(it, timing)| waits(tree, graph, it, callee, *timing));
-    if let Some((caller, timing)) = innermost(tree, graph, waiting) {
-        let because = format!(
-            "{} was at work when it began in {} of {} similar requests",
-            caller.name.service, timing.began_during, timing.requests
-        );
-        let inference = Inference::placed("", &because, 0.9);
-        return Some(Caller { node: caller.node, inference, sends_job: false });
-    }
-    if node.access.is_some() { None } else { sender_of_job(tree, graph, &earlier) }
+    Inference { lack: own.lack.clone(), ..inference }
 }
 
-/// Whether a piece usually waits for another one.
-fn waits(tree: &Tree, graph: &Timings, caller: &Piece, callee: &Piece, timing: Timing) -> bool {
-    // If both begin together, only their ends tell a call from two parallel ones.
-    let reverse = graph.timing(callee, caller).filter(|it| it.has(it.began_after, ALWAYS));
-    let ended_min = if reverse.is_some() { ALWAYS } else { MOSTLY };
+/// Stretches open sides around callees, and moves nodes with whole seconds.
+fn settle_times(tree: &mut Tree, placed: &[PlacedVisit]) {
+    let order = TreeOrder::of(tree, false);
+    let top_down = Vec::from_iter(order.pre_order().into_iter().map(|(node, _)| node));
+    let mut is_timed = Vec::from_iter(placed.iter().map(|own| !own.visit.is_coarse));
+    let range_of = |node: &TreeNode| (node.corrected_start(), node.corrected_end());
 
-    // If they also end together, other requests say nothing.
-    let is_tie = reverse.is_some_and(|it| it.has(it.ended_during, MOSTLY));
-    timing.has(timing.began_during, ALWAYS)
-        && timing.has(timing.ended_during, ended_min)
-        && callee.begins_during(caller)
-        && (!is_tie || tree.is_ancestor(caller.node, callee.node))
-}
-
-/// The piece that has sent a job for which nobody waits. A proxy sends none.
-fn sender_of_job(tree: &Tree, graph: &Timings, earlier: &[(&Piece, Timing)]) -> Option<Caller> {
-    let applications = earlier.iter().filter(|(piece, _)| !piece.is_proxy);
-    let at_work = applications.clone().filter(|(_, it)| it.has(it.began_before_end, OFTEN));
-
-    // Of applications that work one after the other, the last one is the nearest to the job.
-    let is_last =
-        |piece: &Piece| applications.clone().all(|(it, _)| it.time.start <= piece.time.end);
-    let last_writer = applications.clone().find(|(_, it)| it.has(it.followed_message, MOSTLY));
-    let last_writer = last_writer.filter(|(piece, _)| piece.is_request || is_last(piece));
-    let mut last = applications.clone().filter(|(piece, _)| is_last(piece));
-    let (sender, because, confidence) = match (innermost(tree, graph, at_work), last_writer) {
-        (Some((sender, _)), _) => (sender, "is often still at work when it begins", 0.8),
-        (None, Some((sender, _))) => (*sender, "usually logs last before it begins", 0.6),
-        (None, None) => (last.next()?.0, "is the last application before it", 0.5),
-    };
-    let because = format!("in similar requests {} {because}", sender.name.service);
-    let inference = Inference::placed("", &because, confidence);
-    // A single log does not show when its service has ended.
-    Some(Caller { node: sender.node, inference, sends_job: sender.time.end > sender.time.start })
-}
-
-/// Of several pieces around a callee, the one that most of the others are around too.
-fn innermost<'a, 'p: 'a>(
-    tree: &Tree,
-    graph: &Timings,
-    around: impl Iterator<Item = &'a (&'p Piece, Timing)> + Clone,
-) -> Option<(&'p Piece, Timing)> {
-    let depth = |piece: &Piece| {
-        let timings = around.clone().filter_map(|(other, _)| graph.timing(other, piece));
-        timings.filter(|timing| timing.has(timing.ended_during, MOSTLY)).count()
-    };
-    let depth_in_tree = |piece: &Piece| {
-        around.clone().filter(|(other, _)| tree.is_ancestor(other.node, piece.node)).count()
-    };
-    let rank = |piece: &Piece| (depth(piece), !piece.is_proxy, depth_in_tree(piece));
-    around.clone().max_by_key(|(piece, _)| rank(piece)).copied()
-}
-
-impl Timing {
-    /// Whether one of its counts is at least a share of its requests.
-    fn has(&self, count: u32, share: f64) -> bool {
-        f64::from(count) >= share * f64::from(self.requests)
-    }
-}
-
-/// Moves each piece under the one that has logged a URL of its service while both were at work.
-fn move_under_named_callers(tree: &mut Tree, pieces: &[Piece]) -> bool {
-    let mut named = Vec::new();
-    for caller in pieces {
-        for log in &tree.nodes[caller.node].logs {
-            let Some(host) = &log.url_host else { continue };
-            let is_called = |callee: &&Piece| {
-                callee.name.service != caller.name.service
-                    && callee.begins_after(caller)
-                    && name_similarity(host, &callee.name.service.to_lowercase()) == 1.0
-            };
-            // A client logs the URL before its call, or after it.
-            let distance_ns = |callee: &&Piece| {
-                callee.time.start.since(log.time).max(log.time.since(callee.time.end))
-            };
-            let callee = pieces.iter().filter(is_called).min_by_key(distance_ns);
-            named.extend(callee.map(|callee| (callee.node, caller.node, host.clone())));
+    for &at in top_down.iter().rev() {
+        let awaited = order.children[at].iter().filter(|it| is_timed[**it] && !placed[**it].is_job);
+        let ranges = awaited.map(|callee| range_of(&tree.nodes[*callee]));
+        let around = ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        let (node, visit) = (&mut tree.nodes[at], &placed[at].visit);
+        let recorded = |time: UnixNanos| time.saturating_add_signed(-node.offset_ns);
+        let around = around.map(|(start, end)| (recorded(start), recorded(end)));
+        if !visit.is_coarse {
+            stretch(node, visit, around.unwrap_or((node.start, node.end)));
+        } else if let Some(around) = around {
+            fit_second(node, visit, around);
+            is_timed[at] = true;
         }
     }
 
-    let mut has_moved = false;
-    for (callee, caller, host) in named {
-        // An application may also log the URL at which it was reached, and a proxy may stand
-        // between two services.
-        let is_behind_proxy = tree.is_ancestor(caller, callee)
-            && tree.nodes[callee].parent.is_some_and(|it| tree.nodes[it].calls_other_service);
-        if !tree.is_ancestor(callee, caller) && !is_behind_proxy {
-            let because = format!("{} logged a call to {host}", tree.nodes[caller].service);
-            has_moved |= attach(tree, callee, caller, Inference::placed("", &because, 0.95));
+    for at in top_down {
+        let Some(parent) = placed[at].parent else { continue };
+        let (around, proxy) = (range_of(&tree.nodes[parent]), tree.nodes[parent].access.clone());
+        let (node, visit) = (&mut tree.nodes[at], &placed[at].visit);
+        let proxy = proxy.filter(|line| line.is_of_proxy() && order.children[parent].len() == 1);
+        if !is_timed[at] {
+            let middle = around.0.saturating_add_signed(around.1.since(around.0) / 2);
+            fit_second(
+                node,
+                visit,
+                if visit.duration.is_some() { around } else { (middle, middle) },
+            );
+        } else if visit.duration.is_some() && visit.is_start_open && visit.is_end_open {
+            // It moves into its caller, as far as its own logs allow.
+            let room_ns = (node.duration_ns() - nanoseconds(visit.end - visit.start)).max(0) / 2;
+            let early_ns = around.0.since(node.corrected_start()).max(0);
+            let late_ns = node.corrected_end().since(around.1).max(0);
+            let shift_ns = (early_ns - late_ns).clamp(-room_ns, room_ns);
+            [node.start, node.end] =
+                [node.start, node.end].map(|it| it.saturating_add_signed(shift_ns));
+        } else if let Some((proxy, own)) = proxy.zip(node.access.as_ref())
+            && let Some(duration_ns) = proxy.duration_ns
+            && visit.is_start_open
+            && !visit.is_end_open
+            && own.status == proxy.status
+            && own.name.split_once(' ').is_some_and(|(_, path)| proxy.name.ends_with(path))
+        {
+            // An upstream that states no duration lasts as long as its proxy has waited.
+            node.start = node.start.min(node.end.saturating_add_signed(-duration_ns));
         }
     }
-    has_moved
 }
 
-/// Puts a node under another one. Returns whether it had another parent.
-fn attach(tree: &mut Tree, callee: usize, caller: usize, inference: Inference) -> bool {
-    let parent = tree.nodes[callee].parent;
-    if parent == Some(caller) && tree.nodes[callee].candidates.is_empty() {
-        return false;
+/// Moves the open sides of a node out to a range. It keeps the duration that its visit states.
+fn stretch(node: &mut TreeNode, visit: &Visit, (start, end): (UnixNanos, UnixNanos)) {
+    let own = (node.start, node.end);
+    node.start = if visit.is_start_open { own.0.min(start) } else { own.0 };
+    node.end = if visit.is_end_open { own.1.max(end) } else { own.1 };
+    let Some(duration_ns) = visit.duration.map(nanoseconds) else { return };
+    if visit.is_start_open && visit.is_end_open {
+        let centered = node.start.saturating_add_signed((node.duration_ns() - duration_ns) / 2);
+        node.start = centered.max(own.1.saturating_add_signed(-duration_ns)).min(own.0);
+    } else if visit.is_start_open {
+        node.start = node.end.saturating_add_signed(-duration_ns);
     }
+    node.end = node.start.saturating_add_signed(duration_ns);
+}
 
-    // The caller stood below its callee, so it takes the place of the callee. Its proxies and the
-    // nodes that began before the callee stay above it.
-    if tree.is_ancestor(callee, caller) {
-        let stays = |above: &usize| {
-            let is_earlier = tree.nodes[*above].start < tree.nodes[callee].start;
-            *above != callee && (is_earlier || is_proxy(tree, *above))
-        };
-        let above = |node: &usize| tree.nodes[*node].parent.filter(stays);
-        let top = std::iter::successors(Some(caller), above).last().unwrap_or(caller);
-        tree.nodes[top].parent = parent;
-        tree.nodes[top].inferred = tree.nodes[callee].inferred.take();
-        tree.nodes[top].candidates.clear();
-    }
-    let node = &mut tree.nodes[callee];
-    node.parent = Some(caller);
-    node.inferred = Some(inference);
-    node.candidates.clear();
-    true
+/// Moves a node with whole seconds as near to the middle of a range as its seconds allow. Without a
+/// duration it takes that range.
+fn fit_second(node: &mut TreeNode, visit: &Visit, (start, end): (UnixNanos, UnixNanos)) {
+    let duration_ns = visit.duration.map_or(end.since(start), nanoseconds);
+    let earliest = node.start.min(node.end.saturating_add_signed(-duration_ns));
+    let latest =
+        node.start.saturating_add_signed(SECOND_NS + visit.duration.map_or(0, nanoseconds));
+    let wanted = start.saturating_add_signed((end.since(start) - duration_ns).max(0) / 2);
+    node.start = wanted.clamp(earliest, latest);
+    let end = node.start.saturating_add_signed(duration_ns);
+    node.end = if visit.duration.is_some() { end } else { end.max(node.end) };
 }

@@ -9,14 +9,15 @@
 //! 5. [`logs_on_spans`]: attach log records to spans of their service.
 //! 6. [`inferred_spans`]: turn the log records of services without spans into inferred spans.
 //! 7. [`orphans`]: place by time what is left.
-//! 8. [`logs_alone`]: without spans, move nodes under the callers that a [`call_graph`] shows.
-//! 9. [`joined_ids`]: move a callee under the caller that logged its id.
+//! 8. [`joined_ids`]: move a callee under the caller that logged its id.
+//! 9. [`stated_callers`]: replace guesses by the calls that users have stated.
+//!
+//! In a journey without spans, [`logs_alone`] takes the place of steps 1 to 7.
 //!
 //! [`clock_skew`] keeps the estimated clock offsets, which all steps use and improve.
 
 pub(super) mod access;
 pub(super) mod attach;
-pub(super) mod call_graph;
 pub(super) mod calls;
 pub(super) mod clock_evidence;
 pub(super) mod clock_observations;
@@ -32,6 +33,7 @@ pub(super) mod orphans;
 pub(super) mod peer_resolver;
 pub(super) mod process_logs;
 pub(super) mod related_traces;
+pub(super) mod stated_callers;
 
 /// The first sentence of the reason for a trace that stands within another one.
 const LOST_CONTEXT: &str = "The trace context was lost: this trace has the same request id.";

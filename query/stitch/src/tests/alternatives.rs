@@ -41,7 +41,7 @@ fn elsewhere() -> Vec<OffsetObservation> {
 
 fn stitched(shop: &Shop, elsewhere: Vec<OffsetObservation>) -> Journey {
     let mut collected = CollectedRecords::of(&shop.records);
-    let stitched = stitch("x", &mut collected, options(), Arc::new(elsewhere), &mut |_| None)
+    let stitched = stitch("x", &mut collected, options(), Arc::new(elsewhere), &mut ())
         .expect("there are records");
     JourneyOutline::of(stitched, collected).whole(shop)
 }

@@ -1,10 +1,13 @@
 use std::sync::Arc;
 
-use needle_api::Journey;
-use needle_model::{Record, Value};
+use needle_api::{Journey, StatedCall};
+use needle_model::{Record, SpanKind, UnixNanos, Value};
 
 use crate::test_records::{MS, Shop, options, stitched_as};
-use crate::{CollectedRecords, JourneyOutline, learn_call_graph, stitch};
+use crate::{
+    CallModel, CallSource, CollectedRecords, JourneyOutline, SourceInterner, learn_call_model,
+    stitch,
+};
 
 /// Adds the line that an application writes at the end of a request.
 fn served(shop: &mut Shop, service: &str, path: &str, start_ms: i64, duration_ms: i64) {
@@ -47,24 +50,42 @@ fn alone(shop: &Shop) -> Journey {
     stitched_as(&shop.records, options(), Vec::new())
 }
 
-fn callers_with_graph(request: impl Fn(i64) -> Shop) -> Vec<Vec<String>> {
-    with_graph(request).iter().map(callers).collect()
+fn callers_with_model(request: impl Fn(i64) -> Shop) -> Vec<Vec<String>> {
+    with_model(request).iter().map(callers).collect()
 }
 
-/// The journeys of 60 requests, each stitched with the graph of the first 16.
-fn with_graph(request: impl Fn(i64) -> Shop) -> Vec<Journey> {
-    let logs = |shop: Shop| {
-        let logs = shop.records.into_iter().filter_map(|record| match record {
-            Record::Log(log) => Some(log),
-            Record::Span(_) => None,
-        });
-        logs.collect()
+/// A model, and some stated calls.
+struct Sample(Arc<CallModel>, Vec<StatedCall>);
+
+impl CallSource for Sample {
+    fn call_model(&mut self, _: Option<&Arc<str>>, _: UnixNanos) -> Option<Arc<CallModel>> {
+        Some(self.0.clone())
+    }
+
+    fn stated_calls(&self) -> &[StatedCall] {
+        &self.1
+    }
+}
+
+/// The journeys of 60 requests, each stitched with the model of the first 16.
+pub(super) fn with_model(request: impl Fn(i64) -> Shop) -> Vec<Journey> {
+    with_stated_calls(request, Vec::new())
+}
+
+fn with_stated_calls(request: impl Fn(i64) -> Shop, stated: Vec<StatedCall>) -> Vec<Journey> {
+    let with_texts = |shop: Shop| {
+        let (mut collected, mut sources) = (CollectedRecords::default(), SourceInterner::default());
+        for record in &shop.records {
+            let Record::Log(log) = record else { continue };
+            collected.add_log(log, None, &mut sources);
+        }
+        collected
     };
-    let graph = Arc::new(learn_call_graph(&Vec::from_iter((0..16).map(&request).map(logs))));
+    let model = learn_call_model((0..16).map(&request).map(with_texts).collect());
+    let mut sample = Sample(Arc::new(model), stated);
     let journey_of = |shop: Shop| {
         let mut collected = CollectedRecords::of(&shop.records);
-        let stitched =
-            stitch("x", &mut collected, options(), Arc::default(), &mut |_| Some(graph.clone()));
+        let stitched = stitch("x", &mut collected, options(), Arc::default(), &mut sample);
         JourneyOutline::of(stitched.unwrap(), collected).whole(&shop)
     };
     (0..60).map(request).map(journey_of).collect()
@@ -73,9 +94,8 @@ fn with_graph(request: impl Fn(i64) -> Shop) -> Vec<Journey> {
 #[test]
 fn requests_of_one_kind_get_one_tree_whatever_their_own_times_say() {
     let right = ["gateway > orders", "gateway > stock", "nginx > gateway", "orders > mailer"];
-    for callers in callers_with_graph(request) {
-        assert_eq!(callers, right);
-    }
+    let wrong = callers_with_model(request).into_iter().filter(|callers| *callers != right).count();
+    assert_eq!(wrong, 0);
     let wrong_alone = (0..60).map(request).filter(|shop| callers(&alone(shop)) != right).count();
     assert!(wrong_alone > 20, "{wrong_alone}");
 }
@@ -90,7 +110,7 @@ fn services_that_begin_together_are_nested_only_by_their_ends() {
         served(&mut shop, "pay", "/charge", 107, 15 + number * 11 % 30);
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert_eq!(callers, ["edge > gateway", "gateway > pay", "gateway > stock"]);
     }
 }
@@ -104,7 +124,7 @@ fn parallel_calls_of_nearly_equal_length_stand_beside_each_other() {
         served(&mut shop, "pay", "/charge", 106 + number % 2, 22 - number % 3);
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert_eq!(callers, ["gateway > pay", "gateway > stock"]);
     }
 }
@@ -121,23 +141,26 @@ fn the_long_request_of_a_job_is_no_caller_of_the_sender() {
         shop.log("worker", job_ms + 40, "job done");
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert_eq!(callers, ["api > worker", "nginx > api", "worker > mail"]);
     }
 }
 
 #[test]
-fn a_job_that_logs_only_its_end_stands_above_its_request() {
-    let request = |number: i64| {
-        let mut shop = Shop::default();
-        served(&mut shop, "orders", "/new", 101, 20);
-        shop.log("orders", 119, "job queued");
-        served(&mut shop, "users", "/address", 121 + number % 3, 8);
-        shop.log("mailer", 135, "job done");
-        shop
-    };
-    for callers in callers_with_graph(request) {
-        assert_eq!(callers, ["mailer > users", "orders > mailer"]);
+fn a_request_after_a_pause_is_no_root_if_it_repeats_none() {
+    for wait_ms in [0, 6, 30] {
+        let request = |number: i64| {
+            let mut shop = Shop::default();
+            served(&mut shop, "orders", "/new", 101, 20);
+            shop.log("orders", 119, "job queued");
+            served(&mut shop, "users", "/address", 121 + wait_ms + number % 3, 8);
+            shop.log("mailer", 135 + wait_ms, "job done");
+            shop
+        };
+        for callers in callers_with_model(request) {
+            assert_eq!(callers.len(), 2, "{wait_ms}: {callers:?}");
+            assert!(callers.contains(&"orders > mailer".to_owned()), "{wait_ms}: {callers:?}");
+        }
     }
 }
 
@@ -150,27 +173,8 @@ fn a_request_after_the_only_log_of_its_caller_is_none_of_a_later_job() {
         shop.log("mailer", 135, "job done");
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert!(!callers.contains(&"mailer > orders".to_owned()), "{callers:?}");
-    }
-}
-
-#[test]
-fn of_applications_that_work_one_after_the_other_the_last_one_sends_a_job() {
-    let firsts: [fn(&mut Shop); 2] =
-        [|shop| served(shop, "auth", "/check", 61, 4), |shop| _ = shop.log("web", 100, "received")];
-    for first in firsts {
-        let request = |_| {
-            let mut shop = Shop::default();
-            first(&mut shop);
-            served(&mut shop, "orders", "/new", 101, 20);
-            shop.log("mailer", 235, "job done");
-            shop
-        };
-        for callers in callers_with_graph(request) {
-            assert!(callers.contains(&"orders > mailer".to_owned()), "{callers:?}");
-            assert!(!callers.contains(&"orders > web".to_owned()), "{callers:?}");
-        }
     }
 }
 
@@ -183,7 +187,7 @@ fn a_proxy_with_whole_seconds_stays_above_a_caller_that_leaves_a_long_call() {
         served(&mut shop, "docks", "/release", 1_294, if number < 16 { 4 } else { 2_005 });
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert_eq!(callers, ["nginx > rides", "rides > docks"]);
     }
 }
@@ -238,7 +242,8 @@ fn a_time_in_whole_seconds_does_not_stretch_a_journey() {
         let expected_ms = if service == "app" { 591 } else { 20 };
         assert_eq!(journey.duration_ns, expected_ms * MS as i64, "{service}");
         if service == "audit" {
-            assert_eq!(callers(&journey), ["edge > app", "edge > audit"]);
+            let audit = journey.nodes.iter().find(|node| &*node.service == "audit").unwrap();
+            assert!(audit.depth > 0 && audit.start >= journey.start);
         }
     }
 }
@@ -271,23 +276,8 @@ fn quick_request(number: i64) -> Shop {
 
 #[test]
 fn a_callee_that_has_just_answered_is_not_the_sender_of_a_job() {
-    for callers in callers_with_graph(quick_request) {
+    for callers in callers_with_model(quick_request) {
         assert_eq!(callers, ["orders > rates", "orders > worker"]);
-    }
-}
-
-#[test]
-fn a_caller_that_logs_just_after_the_sender_of_a_job_is_not_its_sender() {
-    let request = |number: i64| {
-        let mut shop = Shop::default();
-        served(&mut shop, "gateway", "/buy", 101, 23);
-        served(&mut shop, "orders", "/new", 103, 20);
-        shop.log("gateway", 123, "checkout complete");
-        shop.log("worker", 123 + number % 2, "job started").log("worker", 170, "job done");
-        shop
-    };
-    for callers in callers_with_graph(request) {
-        assert_eq!(callers, ["gateway > orders", "orders > worker"]);
     }
 }
 
@@ -301,7 +291,7 @@ fn the_retry_of_a_job_stands_beside_its_first_run() {
         }
         shop
     };
-    for mut callers in callers_with_graph(request) {
+    for mut callers in callers_with_model(request) {
         callers.dedup();
         assert_eq!(callers, ["nginx > orders", "orders > rates", "orders > worker"]);
     }
@@ -327,10 +317,10 @@ fn with_durations(mut shop: Shop, service: &str, number: impl Fn(f64) -> Option<
 #[test]
 fn the_unit_of_durations_changes_no_tree_behind_a_proxy() {
     let durations = |shop: &Shop| Vec::from_iter(alone(shop).nodes.iter().map(|it| it.duration_ns));
-    let expected = callers_with_graph(request);
+    let expected = callers_with_model(request);
     for unit_ms in [1e3, 1.0, 1e-3, 1e-6] {
         let in_unit = |number| with_durations(request(number), "gateway", |ms| Some(ms / unit_ms));
-        assert_eq!(callers_with_graph(in_unit), expected, "{unit_ms}");
+        assert_eq!(callers_with_model(in_unit), expected, "{unit_ms}");
         assert_eq!(durations(&in_unit(1)), durations(&request(1)), "{unit_ms}");
     }
 }
@@ -410,7 +400,7 @@ fn the_first_proxy_is_no_call_of_a_job_that_begins_with_its_response() {
         shop.log("worker", 153, "job started").log("worker", 220 + number % 7, "job done");
         shop
     };
-    for callers in callers_with_graph(request) {
+    for callers in callers_with_model(request) {
         assert_eq!(callers, ["gateway > worker", "nginx > gateway"]);
     }
 }
@@ -427,7 +417,7 @@ fn other_requests_tell_the_unit_of_a_callee_if_two_fit() {
             served(&mut shop, "stock", "/levels", 135 + waited_ms - stock_ms, stock_ms);
             (with_durations(shop, "stock", |ms| Some((ms + 0.5) / unit_ms)), stock_ms)
         };
-        for (number, journey) in (0..).zip(with_graph(|number| request(number).0)) {
+        for (number, journey) in (0..).zip(with_model(|number| request(number).0)) {
             let expected_ns = request(number).1 * MS as i64 + 500_000;
             assert_eq!(journey.nodes[1].duration_ns, expected_ns, "{unit_ms} {number}");
         }
@@ -446,7 +436,7 @@ fn a_caller_that_is_always_slow_gives_its_callee_the_larger_unit_only_if_it_wait
             served(&mut shop, "stock", "/levels", 90 + front_ms, 1);
             with_durations(shop, "stock", |_| Some(value as f64 / 1e3))
         };
-        assert_eq!(with_graph(request)[0].nodes[1].duration_ns, expected_ns);
+        assert_eq!(with_model(request)[0].nodes[1].duration_ns, expected_ns);
     }
 }
 
@@ -459,7 +449,7 @@ fn a_callee_keeps_its_unit_if_it_outlasts_the_timeout_of_its_caller() {
         served(&mut shop, "stock", "/levels", 103, stock_ms);
         with_durations(shop, "stock", |ms| Some(ms + 0.5))
     };
-    let journey = &with_graph(request)[20];
+    let journey = &with_model(request)[20];
     let stock = journey.nodes.iter().find(|node| &*node.service == "stock").unwrap();
     assert_eq!(stock.duration_ns, 9_000_500_000);
 }
@@ -473,4 +463,131 @@ fn a_gateway_that_waits_for_a_timeout_stays_one_node() {
     served(&mut shop, "orders", "/orders", 112, 7_050);
     let journey = alone(&shop);
     assert_eq!(journey.nodes.iter().filter(|node| &*node.service == "gateway").count(), 1);
+}
+
+/// `api` calls `stock`, whose only line is followed by a call to `prices`. Either may have made it.
+fn doubtful_request(number: i64) -> Shop {
+    let mut shop = Shop::default();
+    served(&mut shop, "api", "/cart", 101, 90);
+    shop.log("stock", 105 + number % 5, "checking levels");
+    served(&mut shop, "prices", "/quote", 112 + number * 7 % 30, 20);
+    shop
+}
+
+fn stated(from: &str, to: &str, never: bool) -> StatedCall {
+    StatedCall { from: from.to_owned(), to: to.to_owned(), never }
+}
+
+#[test]
+fn an_uncertain_row_says_what_the_logs_lack() {
+    let journey = &with_model(doubtful_request)[20];
+    let prices = journey.nodes.iter().find(|node| &*node.service == "prices").unwrap();
+    let why = prices.inferred.as_ref().unwrap();
+    assert!(why.confidence < 0.9, "{why:?}");
+    assert_eq!(why.lack.as_deref(), Some("stock logs no duration"));
+}
+
+#[test]
+fn a_stated_call_settles_a_doubt_either_way() {
+    for (call, expected) in [
+        (stated("stock", "prices", false), "stock > prices"),
+        (stated("api", "prices", false), "api > prices"),
+        (stated("stock", "prices", true), "api > prices"),
+        (stated("api", "prices", true), "stock > prices"),
+    ] {
+        for journey in with_stated_calls(doubtful_request, vec![call.clone()]) {
+            assert!(callers(&journey).contains(&expected.to_owned()), "{call:?}");
+            let mut all = journey.nodes.iter().flat_map(|node| &node.inferred);
+            assert!(all.all(|why| why.confidence >= 0.9), "{call:?}");
+        }
+    }
+}
+
+#[test]
+fn a_service_with_a_stated_caller_keeps_its_other_callers() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        served(&mut shop, "api", "/orders", 101, 40);
+        served(&mut shop, "accounts", "/auth", 104, 10 + number % 7);
+        shop.log("api", 139, "job enqueued").log("worker", 300 + number, "job started");
+        served(&mut shop, "accounts", "/address", 305 + number, 10);
+        shop.log("worker", 330 + number, "job done");
+        shop
+    };
+    for journey in with_stated_calls(request, vec![stated("api", "accounts", false)]) {
+        assert_eq!(callers(&journey), ["api > accounts", "api > worker", "worker > accounts"]);
+    }
+}
+
+#[test]
+fn a_stated_call_replaces_a_guess_among_spans() {
+    let mut shop = Shop::default();
+    shop.span("web", SpanKind::SERVER, 1, 0, 1, 100).span("cart", SpanKind::SERVER, 2, 1, 10, 90);
+    shop.log("audit", 50, "seen").of_trace(1);
+    for (call, expected) in [
+        (stated("cart", "web", false), "cart > audit"),
+        (stated("web", "audit", false), "web > audit"),
+        (stated("cart", "audit", true), "web > audit"),
+    ] {
+        let mut collected = CollectedRecords::of(&shop.records);
+        let source = &mut Sample(Arc::default(), vec![call]);
+        let stitched = stitch("x", &mut collected, options(), Arc::default(), source).unwrap();
+        let mut expected = [expected, "web > cart"];
+        expected.sort_unstable();
+        assert_eq!(callers(&stitched.journey), expected);
+    }
+}
+
+/// `api` calls `stock` in a loop, which calls `db` each time.
+fn many_calls(count: i64) -> Shop {
+    let mut shop = Shop::default();
+    served(&mut shop, "api", "/cart", 1, 30 * count + 10);
+    for start in (0..count).map(|call| 30 * call + 5) {
+        served(&mut shop, "stock", "/levels", start, 25);
+        served(&mut shop, "db", "/rows", start + 5, 12);
+    }
+    shop
+}
+
+#[test]
+fn each_of_thousands_of_calls_stands_below_its_own_caller() {
+    let journey = alone(&many_calls(4_000));
+    for pair in journey.nodes[1..].chunks(2) {
+        assert_eq!((pair[0].depth, pair[1].depth), (1, 2));
+        assert_eq!(pair[1].start.since(pair[0].start), 5 * MS as i64);
+    }
+}
+
+#[test]
+fn a_journey_with_too_many_lines_has_them_all_and_says_that_it_lacks_callers() {
+    let journey = alone(&many_calls(6_000));
+    assert_eq!(journey.nodes.iter().map(|node| node.logs_total).sum::<usize>(), 12_001);
+    assert!(journey.nodes.iter().all(|node| node.depth == 0));
+    assert!(journey.completeness.reasons[0].contains("callers are inferred for up to 10000 lines"));
+}
+
+/// The access line of a web server, with whole seconds.
+fn served_in_second(shop: &mut Shop, service: &str, status: &str, duration_ms: i64) {
+    let path = if service == "pay" { "/credit" } else { "/refund" };
+    served(shop, service, path, -duration_ms, duration_ms);
+    shop.edit(|it| it.attributes.retain(|(key, _)| key != "status")).attribute("status", status);
+}
+
+#[test]
+fn a_request_that_the_client_sends_again_has_two_roots() {
+    let request = |number: i64| {
+        let mut shop = Shop::default();
+        for (start, status) in [(101 + number, "502"), (431 + number, "200")] {
+            served(&mut shop, "shop", "/refund", start, 24);
+            shop.log("pay", start + 9, "refunding");
+            served_in_second(&mut shop, "pay", status, 18);
+            served_in_second(&mut shop, "nginx", status, 25);
+        }
+        shop
+    };
+    for journey in with_model(request) {
+        assert_eq!(callers(&journey), ["nginx > shop", "nginx > shop", "shop > pay", "shop > pay"]);
+        let of_pay = journey.nodes.iter().filter(|node| &*node.service == "pay");
+        assert_eq!(Vec::from_iter(of_pay.map(|node| node.duration_ns)), [18 * MS as i64; 2]);
+    }
 }

@@ -13,4 +13,5 @@ mod logs_alone;
 mod placing;
 mod properties;
 mod trees;
+mod visits;
 mod weak_ids;

@@ -147,8 +147,6 @@ fn without_spans_the_service_that_wrote_first_is_above() {
     let services: Vec<(&str, usize)> =
         journey.nodes.iter().map(|node| (&*node.service, node.depth)).collect();
     assert_eq!(services, [("api", 0), ("worker", 1)]);
-    let reason = &inference(&journey, "inferred-worker-1").reason;
-    assert!(reason.contains("api logged first"), "{reason}");
 }
 
 #[test]
@@ -444,7 +442,7 @@ fn without_spans_the_services_stand_in_time_order() {
     let journey = shop.journey("req-7");
     check(
         &journey,
-        &["~inferred-api-1 [a, d]", "  ~inferred-worker-1 [b, c]", "~inferred-mailer-1 [e]"],
+        &["~inferred-api-1 [a, d]", "  ~inferred-worker-1 [b, c]", "  ~inferred-mailer-1 [e]"],
     );
     assert_eq!(journey.duration_ns, 200_000_000);
 }

@@ -49,7 +49,7 @@ pub(super) fn run(
     let import = files.import()?;
     let search = typed_search(command, query)?;
     let mut printer = command.printer(command.output.stdout()?, query);
-    let previewer = Previewer::new(files.ingest.clone());
+    let previewer = Previewer::new(files.reading.ingest.clone());
     let reader = RecordReader::new(command, query, search.range, previewer, printer.prints_lines());
     let mut matches = Matches {
         command,

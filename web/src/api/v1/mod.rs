@@ -35,6 +35,7 @@ mod services_calls;
 mod services_graph;
 mod session;
 mod sql;
+mod stated_calls;
 mod status;
 mod suggestions;
 pub(super) mod table;
@@ -91,6 +92,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Read, routes!(usage::usage))
         .route(Read, routes!(formats::list))
         .route(Read, routes!(formats::preview))
+        .route(Read, routes!(stated_calls::list))
         .route(Read, routes!(cluster::cluster))
         .route(Read, routes!(saved::list))
         .route(Read, routes!(saved::save, saved::remove))
@@ -102,6 +104,7 @@ pub(crate) fn routes(routes: Routes) -> Routes {
         .route(Admin, routes!(delete::delete))
         .route(Admin, routes!(delete::retention, delete::confirm_retention))
         .route(Admin, routes!(formats::save))
+        .route(Admin, routes!(stated_calls::save, stated_calls::remove))
         .route(Admin, routes!(flush::flush))
         .describe(routes!(logs::import_logs))
         .describe(routes!(

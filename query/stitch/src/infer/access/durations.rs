@@ -1,8 +1,7 @@
 //! Finds the durations of the access lines that state none, or only a number without a unit.
 //!
 //! Applications write `"duration": 0.078` or `"latency": 1.66`. The line of a proxy or of a caller
-//! has a unit, and shows how long such a request can have taken. That decides among the
-//! [`units`](super::units).
+//! has a unit, and shows how long such a request can have taken. That decides among the units.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -11,13 +10,15 @@ use std::sync::Arc;
 
 use needle_model::UnixNanos;
 
-use super::units::{ReadUnit, Reading};
 use crate::collect::{AccessLine, LogHeader, Role, SECOND_NS};
 use crate::limits::{ACCESS_NEARBY_MAX, LATE_MAX_NS};
 
 const MILLISECOND_NS: i64 = 1_000_000;
-/// About the longest time of a request that no other line limits.
-const UNBOUNDED_NS_MAX: i64 = 300 * SECOND_NS;
+/// Units in nanoseconds, each with the least number that a request takes in it.
+const UNITS: [(f64, f64); 4] = [(SECOND_NS as f64, 0.0), (1e6, 0.05), (1e3, 1e3), (1.0, 1e5)];
+/// The same for a line whose time has nanoseconds. Its writer counts no microseconds, and may be
+/// fast: the JSON handler of Go's `log/slog` writes both so (`appendJSONValue` in its source).
+const UNITS_OF_FINE_CLOCK: [(f64, f64); 3] = [UNITS[0], UNITS[1], (1.0, 1e4)];
 
 /// A request whose duration has a unit.
 struct Measured {
@@ -33,19 +34,9 @@ struct Bounds {
     measured: Vec<Measured>,
 }
 
-/// The lines of a request whose durations have no unit, each with its service.
-pub(crate) fn readings(logs: &[LogHeader]) -> Vec<(Arc<str>, Reading)> {
-    let Some(bounds) = Bounds::of(logs) else { return Vec::new() };
-    let reading_of = |log: &LogHeader| {
-        let line = log.access.as_ref().filter(|line| lacks_duration(line))?;
-        Some((log.source.service.clone(), Reading::of(line, bounds.longest_ns(line)?)?))
-    };
-    logs.iter().filter_map(reading_of).collect()
-}
-
 /// Gives a duration to each line of an application for which the other lines of its request tell
 /// one.
-pub(super) fn add_missing(logs: &mut [LogHeader], read_unit: &mut ReadUnit<'_>) {
+pub(super) fn add_missing(logs: &mut [LogHeader]) {
     let Some(bounds) = Bounds::of(logs) else { return };
     let fronts = &bounds.fronts;
     let upstreams = Vec::from_iter(fronts.iter().map(|front| upstream_name(front, logs)));
@@ -72,11 +63,9 @@ pub(super) fn add_missing(logs: &mut [LogHeader], read_unit: &mut ReadUnit<'_>) 
         let front = own_fronts.map(|(front, _)| front).min_by_key(|it| (it.duration_ns, it.start));
         let in_unit = |unit_ns: f64| Some((line.number? * unit_ns).round() as i64);
         let duration_ns = match (front.map(|it| passed_on_ns(line, it)), line.number) {
-            (Some(passed_ns), Some(_)) => {
-                Reading::of(line, passed_ns).and_then(|it| in_unit(it.units().next()?))
-            }
+            (Some(passed_ns), Some(_)) => fitting_units(line, passed_ns).next().and_then(in_unit),
             (Some(passed_ns), None) => applications.contains(service).then_some(passed_ns),
-            (None, Some(_)) => bounds.unit_of(service, line, read_unit).and_then(in_unit),
+            (None, Some(_)) => bounds.unit_of(line).and_then(in_unit),
             (None, None) => None,
         };
         if let Some(duration_ns) = duration_ns {
@@ -85,6 +74,19 @@ pub(super) fn add_missing(logs: &mut [LogHeader], read_unit: &mut ReadUnit<'_>) 
             line.duration_ns = Some(duration_ns);
         }
     }
+}
+
+/// The units in nanoseconds in which the number of a line is at most about a time, the largest
+/// first.
+fn fitting_units(line: &AccessLine, longest_ns: i64) -> impl Iterator<Item = f64> {
+    let units: &[_] =
+        if line.start.0.is_multiple_of(1_000) { &UNITS } else { &UNITS_OF_FINE_CLOCK };
+    // A busy process logs late.
+    let longest_ns = longest_ns.saturating_mul(2).saturating_add(LATE_MAX_NS) as f64;
+    let fits = move |(unit_ns, least): &&(f64, f64)| {
+        line.number.is_some_and(|number| number >= *least && number * unit_ns <= longest_ns)
+    };
+    units.iter().filter(fits).map(|(unit_ns, _)| *unit_ns)
 }
 
 fn lacks_duration(line: &AccessLine) -> bool {
@@ -148,23 +150,10 @@ impl Bounds {
         (fronts.len() <= ACCESS_NEARBY_MAX).then_some(Bounds { fronts, measured })
     }
 
-    /// The only unit that fits a line, or else that of other requests of its service if it fits.
-    fn unit_of(
-        &self,
-        service: &Arc<str>,
-        line: &AccessLine,
-        read_unit: &mut ReadUnit<'_>,
-    ) -> Option<f64> {
-        let reading = self.longest_ns(line).and_then(|longest_ns| Reading::of(line, longest_ns));
-        if let [only] = Vec::from_iter(reading.into_iter().flat_map(Reading::units))[..] {
-            return Some(only);
-        }
-
-        // A callee may outlast the timeout of its caller. Where nobody measures, no sample helps.
-        self.measured.first()?;
-        let usual_ns = read_unit(service, line.start)?;
-        let reading = reading.or_else(|| Reading::of(line, UNBOUNDED_NS_MAX))?;
-        reading.units().find(|unit_ns| *unit_ns <= usual_ns)
+    /// The only unit that fits a line.
+    fn unit_of(&self, line: &AccessLine) -> Option<f64> {
+        let mut units = fitting_units(line, self.longest_ns(line)?);
+        units.next().filter(|_| units.next().is_none())
     }
 
     /// About the longest time that the request of a line can have taken.

@@ -24,9 +24,7 @@ mod links;
 mod nearby;
 mod parties;
 mod settle;
-pub(crate) mod units;
 
-pub(crate) use durations::readings;
 pub(crate) use settle::settle;
 
 use super::calls::CallIndex;
@@ -37,24 +35,27 @@ use crate::tree::Tree;
 
 /// Takes the access lines out of `logs` and adds their nodes. Says whether there were any.
 ///
-/// `is_one_request`: false if the records were found by an id that many requests share.
+/// `is_one_request`: false if the records were found by an id that many requests share. Without
+/// `may_infer`, the nodes get no parents.
 pub(crate) fn add_requests(
     tree: &mut Tree,
     logs: &mut Vec<LogHeader>,
     (traces, calls): (&RelatedTraces, &CallIndex),
     clocks: &ClockOffsets,
     is_one_request: bool,
-    read_unit: &mut units::ReadUnit<'_>,
+    may_infer: bool,
 ) -> bool {
     if is_one_request {
-        durations::add_missing(logs, read_unit);
+        durations::add_missing(logs);
     }
     let first = tree.nodes.len();
     let targets = parties::add_nodes(tree, logs, (traces, calls), clocks);
     if tree.nodes.len() == first {
         return false;
     }
-    let parties = parties::of_tree(tree, calls, targets, is_one_request);
-    choose::attach_all(tree, &parties);
+    if may_infer {
+        let parties = parties::of_tree(tree, calls, targets, is_one_request);
+        choose::attach_all(tree, &parties);
+    }
     true
 }

@@ -8,7 +8,7 @@
 //! 4. [`split`] again: log records that fit into no single call are divided between several.
 //! 5. [`by_time`]: the rest goes under the innermost span around it.
 //!
-//! A journey without spans has no calls; see [`without_spans`].
+//! A journey without spans and access lines has no calls, so each of its orphans is a root.
 
 mod by_time;
 mod front_door;
@@ -16,7 +16,6 @@ mod in_calls;
 mod orphan;
 mod placer;
 mod split;
-mod without_spans;
 
 pub(crate) use front_door::attach_enclosed_roots;
 pub(crate) use orphan::Orphan;
@@ -36,7 +35,10 @@ pub(crate) fn place_orphans(
     clocks: &mut ClockOffsets,
 ) {
     if traces.spans_of.is_empty() {
-        return without_spans::add_processes(tree, orphans);
+        let mut placer = OrphanPlacer { tree, traces, calls, clocks };
+        return orphans
+            .into_iter()
+            .for_each(|it| _ = placer.add_root(it, "its logs have the id", 0.7));
     }
     // Earlier steps may have shown more about clocks.
     clocks.update_prior();
