@@ -77,6 +77,11 @@ const CALLS = {
   ],
   "put /api/v1/formats": [{ body: { settings: FORMAT } }, { body: { settings: "[" }, status: 400 }],
   "post /api/v1/formats/preview": [{ body: { service: "shop", settings: FORMAT } }],
+  "put /api/v1/stated-calls": [
+    { body: { from: "web", to: "shop" } },
+    { body: { from: "web", to: "web" }, status: 400 },
+  ],
+  "delete /api/v1/stated-calls": [{ query: { from: "web", to: "shop" } }],
   "post /mcp": [
     { body: { jsonrpc: "2.0", id: 1, method: "tools/list" } },
     { body: { jsonrpc: "2.0", method: "notifications/initialized" }, status: 202 },

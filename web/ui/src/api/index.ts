@@ -13,3 +13,4 @@ export type { Schemas, Value } from "./schema";
 export * from "./server";
 export * from "./services";
 export * from "./settings";
+export * from "./statedCalls";

@@ -31,6 +31,7 @@ import {
   type JourneyModel,
 } from "./model";
 import { NodeLogs } from "./NodeLogs";
+import { StateCaller } from "./StateCaller";
 import { useNode } from "./useNode";
 
 interface DetailProps {
@@ -42,6 +43,8 @@ interface DetailProps {
   onClose: () => void;
   onSelect: (row: number) => void;
   onFilter: Filter;
+  /** Loads the journey again. */
+  reload: () => void;
 }
 
 type Tab = "fields" | "logs" | "raw";
@@ -55,6 +58,7 @@ export function Detail({
   onClose,
   onSelect,
   onFilter,
+  reload,
 }: DetailProps) {
   const logsOnly = row >= 0 && ((model.flags[row] ?? 0) & FLAG_INFERRED) !== 0;
   const [chosen, setTab] = useState<Tab | null>(null);
@@ -70,6 +74,16 @@ export function Detail({
   const logs = row >= 0 ? rowsOfSubtreeLogs(model, row) : [];
   const eventCount = node?.span?.events?.length ?? 0;
   const logCount = outlined ? (model.logsTotal[row] ?? 0) + eventCount : logs.length;
+  const parent = row >= 0 ? (model.parent[row] ?? -1) : -1;
+  const stateCaller = node && (
+    <StateCaller
+      key={node.service}
+      service={node.service}
+      services={model.serviceNames}
+      parent={parent < 0 ? undefined : serviceOf(model, parent)}
+      onChange={reload}
+    />
+  );
   const shown: Tab = tab === "logs" && row < 0 ? "fields" : tab;
   return (
     <aside
@@ -126,7 +140,7 @@ export function Detail({
           </Notice>
         )}
         {shown === "raw" && raw && <RawRecord value={withoutRows(raw)} />}
-        {logsOnly && node && <About node={node} />}
+        {logsOnly && node && <About node={node}>{stateCaller}</About>}
         {shown === "logs" && !outlined && (
           <SubtreeLogs model={model} rows={logs} onSelect={onSelect} />
         )}
@@ -135,7 +149,7 @@ export function Detail({
         )}
         {shown === "fields" && (
           <>
-            {node && !logsOnly && <About node={node} />}
+            {node && !logsOnly && <About node={node}>{stateCaller}</About>}
             {row >= 0 && <Gaps gaps={marks.gaps.get(row) ?? []} />}
             {log && <WholeMessage log={log} />}
             {record && <RecordFields record={record} onFilter={onFilter} />}
@@ -218,7 +232,7 @@ function WholeMessage({ log }: { log: LogOrSpan }) {
 
 const isUndecided = (why: Inference) => (why.candidates?.length ?? 0) > 0;
 
-function About({ node }: { node: JourneyNode }) {
+function About({ node, children }: { node: JourneyNode; children: React.ReactNode }) {
   const { span, failure } = node;
   const status = span?.status_message || failure?.message || (span && errorEventText(span));
   return (
@@ -240,6 +254,10 @@ function About({ node }: { node: JourneyNode }) {
             , confidence {Math.round(node.inferred.confidence * 100)} %
           </p>
           <p className="data">{visibleText(node.inferred.reason)}</p>
+          {node.inferred.lack && (
+            <p className="data">Uncertain because {visibleText(node.inferred.lack)}.</p>
+          )}
+          {children}
         </Notice>
       )}
       {isErrorStatus(node.status) && (

@@ -209,6 +209,7 @@ export function JourneyView({ loaded, state, address }: JourneyViewProps) {
           </div>
           {selected !== null && (
             <Detail
+              reload={state.reload}
               model={model}
               marks={marks}
               source={source}
