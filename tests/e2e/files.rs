@@ -301,13 +301,16 @@ fn a_journey_from_parts_of_large_files_is_that_of_a_server() {
         let id = other(number);
         let access =
             format!(r#""request":"GET /a HTTP/1.1","status":200,"request_time":0.054,{id}"#);
-        let steps = [(2, "a"), (10, "b"), (40, "b"), (50, "a")];
-        let steps = steps.map(|(ms, service)| line(100 * number + ms, service, &id));
+        let steps = [(2, "a", "begun"), (10, "b", "begun"), (40, "b", "done"), (50, "a", "done")];
+        let steps = steps
+            .map(|(ms, service, text)| line(100 * number + ms, service, &id).replace("step", text));
         steps.concat() + &line(100 * number + 54, "proxy", &access)
     };
     let parts = [
-        line(0, "front", request) + &line(50, "front", &format!("{request},{trace}")),
-        line(10, "back", trace) + &line(40, "back", trace),
+        line(0, "front", request)
+            + &line(50, "front", &format!("{request},{trace}"))
+                .replace("step", "GET /a 200 in 50ms"),
+        line(10, "back", trace) + &line(40, "back", trace).replace("step", "GET /b 200 in 30ms"),
         String::from_iter((1..20).map(of_three)),
         of_three(20),
         line(60, "audit", r#""rid":"0af7651916cd43dd8448eb211c80319c""#),
@@ -323,7 +326,7 @@ fn a_journey_from_parts_of_large_files_is_that_of_a_server() {
     let tree = |id: &str| assert_same(&machine, &server, &["trace", id], &files);
     let joined = tree("4bf92f3577b34da6a3ce929d0e0e4736");
     assert!(joined.contains("back") && joined.contains("audit"), "{joined}");
-    assert!(tree("7c1e00aa55ff4b2d9e00000000000020").contains("at work when it began"));
+    assert!(tree("7c1e00aa55ff4b2d9e00000000000020").contains("while a was at work"));
     assert_eq!(tree("0af76519").lines().count(), joined.lines().count());
 
     // A record has a lower number if lines before it were skipped.

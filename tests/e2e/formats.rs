@@ -77,7 +77,7 @@ fn formats_drop_rules_and_redaction_apply_when_their_file_changes() {
 
     let rules = "redact = ['email']\n[[drop]]\nname = 'noise'\nquery = 'body:packed'\n";
     change(&format!("{rules}{FORMAT}id_key = 'job'\n"), "settings.reload");
-    change("redact = [", "the earlier formats, drop rules and redaction stay");
+    change("redact = [", "the earlier formats, calls, drop rules and redaction stay");
     post(&server, &LINES.replace("paid", "paid by lee@example.com"));
     let stored = server.search("needle.id:order-4711");
     let bodies = Vec::from_iter(stored.iter().map(|record| &record["body"]));

@@ -226,6 +226,7 @@ fn another_website_cannot_change_anything_even_with_a_token() {
         ("POST", "/api/v1/sql"),
         ("POST", "/api/v1/alerts/preview"),
         ("PUT", "/api/v1/formats"),
+        ("PUT", "/api/v1/stated-calls"),
         ("POST", "/mcp"),
         ("PUT", "/api/v1/boards/a"),
         ("DELETE", "/api/v1/saved-searches/a"),

@@ -13,6 +13,7 @@ mod after_flush;
 mod aggregation;
 mod alerts;
 mod bad_input;
+mod call_trees;
 mod check;
 mod closing_senders;
 mod command_line;
