@@ -310,7 +310,7 @@ fn journeys_in_bulk_are_the_single_journeys() {
 }
 
 #[test]
-fn a_journey_that_learns_a_clock_from_others_also_learns_a_unit() {
+fn a_journey_with_spans_learns_a_clock_from_others_and_guesses_no_unit() {
     let mut shop = Shop::default();
     for number in 1..=17 {
         // Only the last request has two calls, and is slow enough for 1.5 seconds.
@@ -346,7 +346,7 @@ fn a_journey_that_learns_a_clock_from_others_also_learns_a_unit() {
     let slow = &singles[&trace(17).to_string()];
     let node = |service: &str| slow.nodes.iter().find(|it| &*it.service == service).unwrap();
     assert_eq!(node("ledger").parent_node_id.as_deref(), Some(&*span_id(172).to_string()));
-    assert_eq!(node("stock").duration_ns, 1_500_000);
+    assert_eq!(node("stock").duration_ns, 0, "1.5 fits as seconds and as milliseconds");
     check(&context, &singles, &seeds("", None), "all");
 }
 
