@@ -174,6 +174,7 @@ fn every_route_answers_a_reader_with_a_filter_as_if_there_were_no_other_records(
             "/api/v1/cluster",
             "/api/v1/usage",
             "/api/v1/formats",
+            "/api/v1/stated-calls",
             "/api/v1/alerts/rules/",
         ];
         caller(at, &["--scope=read", "--tenant=both", &filter], forbidden)
@@ -316,6 +317,7 @@ fn calls_every_route(server: &Server, caller: &Caller) -> BTreeMap<String, Strin
             | ("PUT", "/api/v1/saved-searches/{name}" | "/api/v1/alerts/rules/{name}")
             | ("PUT", "/api/v1/boards/{name}" | "/api/v1/formats")
             | ("POST", "/api/v1/formats/preview")
+            | ("PUT" | "DELETE", "/api/v1/stated-calls")
             | ("DELETE", "/api/v1/records") => continue,
             // They need a provider or a session, and read no records.
             ("PUT", "/api/v1/session") | (_, "/api/v1/session/login") => continue,
