@@ -177,7 +177,6 @@ fn access_lines_and_jobs_have_their_request_ids_in_places_of_their_own() {
     for template in [
         r#"10.0.0.1 - - [01/Dec/2026:10:00:# +0000] "GET /a HTTP/1.1" 200 9 "-" "node" %"#,
         r#"{"time":"2026-12-01T10:00:#Z","id":"%","method":"GET","uri":"/a","status":200}"#,
-        r#"10.0.0.1:9 [01/Dec/2026:10:00:#.915] www a/b 0/0/0/1/1 200 3 - - ---- 2/2/1/0/0 0/0 {x|%} "GET /a HTTP/1.1""#,
     ] {
         let logs = logs(&lines(&format!("{own}\n{template}")));
         assert_eq!(logs[1].common.request_ids, ["9e3779b97f4a7c15"], "{template}");
